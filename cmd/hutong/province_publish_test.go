@@ -260,7 +260,7 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 	}
 	good := newRow("上海市公安局", withConsent)
 	mostlyDeclined := []*enrol.Row{good}
-	for range 12 {
+	for range 22 {
 		mostlyDeclined = append(mostlyDeclined, newRow("民政局", withoutConsent))
 	}
 
@@ -274,16 +274,16 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		{[]*enrol.Row{newRow(good.Name, withoutConsent)}, " --yes", cli.ExitCouldNotRun, "no row has consent", false},
 		{[]*enrol.Row{good, newRow("??", withConsent)}, " --yes", cli.ExitRefused, "nothing was imported", false},
 		{[]*enrol.Row{good}, "", cli.ExitCouldNotRun, "--yes", false},
-		{[]*enrol.Row{good}, " --yes", cli.ExitOK, "gains", true},
+		{[]*enrol.Row{good}, " --yes", cli.ExitOK, "In force", true},
 		{[]*enrol.Row{good}, "", cli.ExitOK, "nothing to change", true},
-		{mostlyDeclined, "", cli.ExitOK, "skipped row 12 \"民政局\": no consent and 2 more", true},
-		{mostlyDeclined, "", cli.ExitOK, "enter yes in the consent column", true},
+		{mostlyDeclined, "", cli.ExitIndeterminate, "and 2 more", true},
+		{mostlyDeclined, "", cli.ExitIndeterminate, "with yes in the consent column", true},
 	} {
 		if err := os.WriteFile("rows.csv", enrol.EncodeSheet(step.rows, i18n.EN), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
-		f.assertCommand(step.exit, "anchor import --dir sh rows.csv"+step.flag, step.want)
+		f.assertCommand(step.exit, "enrol --dir sh rows.csv"+step.flag, step.want)
 		granted := strings.Contains(f.mustRun("anchor list --dir sh --output json"), otherType)
 		if granted != step.granted {
 			t.Errorf("after %q: the type is granted: %t, want %t", step.want, granted, step.granted)

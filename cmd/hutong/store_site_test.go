@@ -58,8 +58,8 @@ func startStoreSite(f *storeFixture, program string, nodeCount int) *storeSite {
 	s.client = trusttest.Must(client.New(strings.Join(s.addresses, ","), client.Config{}))
 	f.t.Cleanup(s.client.Close)
 
-	s.run("province anchor discover --dir sh samples cas")
-	s.run("province anchor import --dir sh anchors.csv --profiles= --yes")
+	s.run("province enrol --dir sh samples cas --sheet anchors.csv")
+	s.run("province enrol --dir sh anchors.csv --profiles= --draft")
 	s.run("province access add store.csv --machine --dir sh --out profiles")
 	s.run("status --wait 3m --node " + strings.Join(s.addresses, " --node "))
 	s.run("province publish --dir sh --yes --wait 3m")

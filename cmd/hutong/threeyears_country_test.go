@@ -34,10 +34,8 @@ import (
 
 // This file runs the nodes and the commands of TestThreeYears.
 
-// enrolCommands is the manual's procedure for a renewal that an authority has announced.
-const enrolCommands = `hutong province anchor discover FOLDER --out SHEET.csv
-hutong province anchor import SHEET.csv
-hutong province publish`
+// enrolCommand is the manual's procedure for a renewal that an authority has announced.
+const enrolCommand = "hutong province enrol FOLDER"
 
 type simCountry struct {
 	t         *testing.T
@@ -178,9 +176,10 @@ func (c *simCountry) runAsOperator(p *simProvince, commands string) {
 	c.t.Helper()
 	for command := range strings.SplitSeq(commands, "\n") {
 		switch command {
-		case "hutong province anchor import SHEET.csv":
+		case enrolCommand:
+			c.run(p.code, command+" --sheet SHEET.csv")
 			giveConsent("SHEET.csv")
-			c.run(p.code, command+" --yes")
+			c.run(p.code, "hutong province enrol SHEET.csv --yes")
 		case "hutong province publish":
 			c.run(p.code, command+" --yes")
 		case "hutong node install BUNDLE":
@@ -210,7 +209,7 @@ func (c *simCountry) enrolInbox(p *simProvince, commands string) {
 	trusttest.Must(0, os.Remove(filepath.Join(c.dir, p.code, "SHEET.csv")))
 }
 
-// giveConsent accepts every new row as it is, because all files came from the authorities themselves.
+// giveConsent accepts every row as it is, because all files came from the authorities themselves.
 func giveConsent(sheetFile string) {
 	text := strings.TrimPrefix(string(trusttest.Must(os.ReadFile(sheetFile))), "\ufeff")
 	rows := trusttest.Must(csv.NewReader(strings.NewReader(text)).ReadAll())
@@ -219,9 +218,7 @@ func giveConsent(sheetFile string) {
 	}
 
 	for _, row := range rows[1:] {
-		if row[columnOf("listed")] == "" {
-			row[columnOf("consent")] = "yes"
-		}
+		row[columnOf("consent")] = "yes"
 	}
 
 	var edited bytes.Buffer

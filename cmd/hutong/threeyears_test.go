@@ -141,7 +141,7 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 	}
 
 	p.requests = nil
-	c.enrolInbox(p, enrolCommands)
+	c.enrolInbox(p, enrolCommand)
 
 	for _, task := range c.tasksOf(p) {
 		switch task.Kind {

@@ -136,13 +136,11 @@ func (u *upgrade) listSingleSignerUnderLoad() {
 		NotBefore:        now - trusttest.Day,
 		NotAfter:         now + 300*trusttest.Day,
 	})
-	u.writeFile("patents.cer", string(signer.Certificate.Raw))
 	u.sealPDFAs(signer, "patent.pdf", verdict.Valid)
 
 	u.changeNationalList("national admit shanghai/request.json --single-signers")
 	u.runLine(u.candidate, "province join national/national.json --dir shanghai")
-	u.runLine(u.candidate, "province anchor import patents.cer --single --dir shanghai "+
-		"--id patents --name patents --format PDF --interval 0 --authority "+code)
+	u.runLine(u.candidate, "province enrol patent.pdf --dir shanghai --enrol 1 --manual 1 --profiles= --draft")
 	token := u.runLine(u.candidate, "province access add patents --dir shanghai --out - --authority "+code)
 	u.writeFile("patents.token", token)
 	u.publishTrustList(u.candidate)

@@ -19,7 +19,7 @@ const (
 	kindRefusals  = "refusals"
 )
 
-const commandEnrol = "hutong province anchor discover FOLDER --out SHEET.csv\nhutong province anchor import SHEET.csv\nhutong province publish"
+const commandEnrol = "hutong province enrol FOLDER"
 
 // expiringCertificates returns the anchors of one authority that need a successor, earliest first.
 // An empty authority stands for all. trustList may be nil.
@@ -60,17 +60,17 @@ var expiryRules = []struct{ kind, symptomFormat, remedy string }{
 	{
 		kindSeals,
 		"expiring seal certificates without a successor: %d",
-		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
+		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder. Run the command in the key directory, and check each signer before you choose it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
 	},
 	{
 		kindSealMaker,
 		"expiring seal makers without a successor: %d",
-		"Ask the seal platform for its new certificate. Put it into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Withdraw a seal maker that has closed, once none of its seals is in use.",
+		"Ask the seal platform for its new certificate. Put it into a folder. Run the command in the key directory, and check each signer before you choose it. Withdraw a seal maker that has closed, once none of its seals is in use.",
 	},
 	{
 		kindCA,
 		"anchors under an expiring CA or root: %d",
-		"Ask the CA for its new certificate. If its key changes, the authorities need new certificates too. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Only the coordinator can list a new root.",
+		"Ask the CA for its new certificate. If its key changes, the authorities need new certificates too. Put these into a folder. Run the command in the key directory, and check each signer before you choose it. Only the coordinator can list a new root.",
 	},
 }
 
@@ -135,7 +135,7 @@ func (r *report) checkRefusals(refusals api.Refusals) {
 		symptom := fmt.Sprintf("authorities whose licences were turned away because their enrolment does not cover them: %d", count)
 		task := r.addTask(level, kindRefusals, symptom, advice{
 			WhoListSigners,
-			"Ask each authority in the console's table “Licences turned away” for its own copy of a licence that was turned away, or else a recently sealed file. Put these into a folder. Run the commands in the key directory, and review the spreadsheet before you import it. Never enrol a file from a counter, because a forgery can name any authority.",
+			"Ask each authority in the console's table “Licences turned away” for its own copy of a licence that was turned away, or else a recently sealed file. Put these into a folder. Run the command in the key directory, and check each signer before you choose it. Never enrol a file from a counter, because a forgery can name any authority.",
 		})
 		task.Command = commandEnrol
 	}

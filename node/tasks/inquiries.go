@@ -17,7 +17,7 @@ var inquiries = []struct {
 }{
 	{verdict.KeyInDoubt.Reason().Code, advice{
 		WhoAuthority,
-		"Unless the cause is known, the authority checks whether a seal was lost or a certificate revoked, and sends its latest certificates to the operator. `hutong province anchor discover` then names the next step. After a revocation without a reason, the authority restores its earlier licences by affirming its archive. Do not enrol anything because of this count.",
+		"Unless the cause is known, the authority checks whether a seal was lost or a certificate revoked, and sends its latest certificates to the operator. `hutong province enrol` then names the next step. After a revocation without a reason, the authority restores its earlier licences by affirming its archive. Do not enrol anything because of this count.",
 	}},
 	{verdict.FileStatusNotStated.Reason().Code, advice{
 		WhoAuthority,

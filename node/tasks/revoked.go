@@ -128,11 +128,11 @@ type anchorAdvice struct {
 var operatorAnchorAdvice = anchorAdvice{
 	ended: advice{
 		WhoListSigners,
-		"These certificates were superseded or ended in an orderly way. Ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, run the commands in the key directory, and review the spreadsheet before you import it. For a renewal with a new name, use `hutong province anchor import FILE --renews ID`. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`.",
+		"These certificates were superseded or ended in an orderly way. Ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, run the command in the key directory, and check each signer before you choose it. For a renewal with a new name, use `hutong province anchor import FILE --renews ID`. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`.",
 	},
 	revoked: advice{
 		WhoListSigners,
-		"Ask each authority why. Unless its CA lifts a hold, it needs a certificate for a new key. Enrol that with the commands, and then run `hutong province anchor change ID --withdraw --reason TEXT`, with --compromised-since and --last-trusted after a theft. If the CA gave no reason, the authority restores its earlier licences by affirming its archive. An anchor that the console's details show as ended needs only its renewal.",
+		"Ask each authority why. Unless its CA lifts a hold, it needs a certificate for a new key. Enrol that with the command, and then run `hutong province anchor change ID --withdraw --reason TEXT`, with --compromised-since and --last-trusted after a theft. If the CA gave no reason, the authority restores its earlier licences by affirming its archive. An anchor that the console's details show as ended needs only its renewal.",
 	},
 	suspended: advice{
 		WhoListSigners,

@@ -265,7 +265,7 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", province, anchor.ID, anchor.Code, anchor.Detail),
 				advice{
 					WhoListSigners,
-					"Ask the coordinator to restore the grant, or to admit the signer or its CA. Then run `hutong province join`, discover and import the signer again, and publish.",
+					"Ask the coordinator to restore the grant, or to admit the signer or its CA. Then enrol the signer again with `hutong province enrol`.",
 				},
 			)
 		case !anchor.CAReplaced:
@@ -287,7 +287,7 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 					province, anchor.Detail),
 				advice{
 					WhoListSigners,
-					"Ask the CA for its new certificate for the same key. Pass it to `hutong province anchor discover`, import the spreadsheet, and publish. Keep the existing anchors (docs/operate/authorities.md).",
+					"Ask the CA for its new certificate for the same key. Pass it to `hutong province enrol`, and choose it in the menu. Keep the existing anchors (docs/operate/authorities.md).",
 				},
 			)
 		}

@@ -32,11 +32,6 @@ func NewPrompter(c *cobra.Command) *Prompter {
 // HasTerminal reports whether somebody can be asked.
 func (p *Prompter) HasTerminal() bool { return p.terminal != nil }
 
-// CanAnswer reports whether the flag is set or somebody can be asked.
-func (p *Prompter) CanAnswer(flagName string) bool {
-	return p.HasTerminal() || p.cmd.Flags().Changed(flagName)
-}
-
 // Ask passes the value of a flag to accept. If the flag is not set, it calls Prompt. It fails if there is
 // neither the flag nor a terminal.
 func (p *Prompter) Ask(flagName string, question phrase.Text, accept func(answer string) error) error {

@@ -186,7 +186,7 @@ func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
 		Name:      fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
 		NotBefore: firstToExpire.NotBefore,
 		ExpiresAt: firstToExpire.NotAfter,
-		Remedy:    "list the renewed certificate (`hutong province anchor discover`), or have the authority request a new anchor (`hutong issuer init`, `hutong province anchor import`)",
+		Remedy:    "list the renewed certificate (`hutong province enrol`), or have the authority request a new anchor (`hutong issuer init`, `hutong province anchor import`)",
 	}
 }
 

@@ -61,7 +61,7 @@ func (r *Reader) unlistedCertificates(cred *credential.Credential, workBudget *b
 	return certificates
 }
 
-// EncodeCertificates returns certificates as a PEM file, which `hutong province anchor discover` reads.
+// EncodeCertificates returns certificates as a PEM file, which `hutong province enrol` reads.
 func EncodeCertificates(certificates []*certs.Certificate) (file []byte) {
 	for _, cert := range certificates {
 		file = append(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})...)

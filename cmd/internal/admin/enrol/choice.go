@@ -108,6 +108,13 @@ func (c *Choice) addNeededRows(row *Row, isNamed bool) {
 	}
 }
 
+// ForcePicks sets Force for the rows that the answer chose itself, but not for those that come with them.
+func (c *Choice) ForcePicks() {
+	for row := range c.isPicked {
+		row.Force = true
+	}
+}
+
 // CheckPicks returns the Err of each row that the answer chose itself. Any other row with an Err is only
 // left out, because the operator has no way to remove it from the answer.
 func (c *Choice) CheckPicks() error {

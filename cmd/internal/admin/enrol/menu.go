@@ -139,6 +139,11 @@ func (m *Menu) CanChoose(entry *Row) bool {
 	return m.allowsNoChain && !entry.Certificate.IsCA
 }
 
+// OffersNoChain reports whether an answer may name an entry that has no chain.
+func (m *Menu) OffersNoChain() bool {
+	return slices.ContainsFunc(m.Entries, func(row *Row) bool { return !row.ChainsToRoot && m.CanChoose(row) })
+}
+
 // ListedName returns the name of an authority that has an issuer in the draft, and otherwise "".
 func (m *Menu) ListedName(authority string) string { return m.issuerNames[authority] }
 

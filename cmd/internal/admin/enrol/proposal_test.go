@@ -64,7 +64,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	_, rows := w.discover()
 	r := w.findRow(rows, party)
 	unusableRow := w.findRow(rows, without)
-	assertListsOnlyUsable("discover", r.CRLAddresses, remarks(r))
+	assertListsOnlyUsable("the proposal", r.CRLAddresses, remarks(r))
 	if !r.HasConsent {
 		t.Error("the row with usable addresses has no consent")
 	}

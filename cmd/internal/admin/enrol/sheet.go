@@ -35,7 +35,7 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	if errors.Is(err, sheet.ErrTooManyRows) {
 		return nil, errTooManyRows
 	} else if errors.Is(err, sheet.ErrInvalidHeader) {
-		return nil, fmt.Errorf("%w; `hutong province anchor discover` creates a spreadsheet with the right columns",
+		return nil, fmt.Errorf("%w; `hutong province enrol FOLDER --sheet FILE` creates a spreadsheet with the right columns",
 			err)
 	}
 

@@ -50,7 +50,7 @@ func TestPilotWithoutConnectors(t *testing.T) {
 	pilot := must(founding.BeginPilot(options, protector, func() trust.Time { return trust.TimeOf(time.Now()) }))
 	defer pilot.Close()
 
-	rows := must(pilot.Propose(survey))
+	rows := must(pilot.NewMenu(survey)).Entries
 	for _, row := range rows {
 		row.HeartbeatInterval = 0
 		row.PositiveCoverage = false

@@ -31,7 +31,7 @@ type TrustList struct {
 	membership     *Membership
 	peers          func() []national.Peer
 	sentRecord     sentListRecord
-	isDraftUnsaved bool // see RaiseCoverageStarts
+	isDraftUnsaved bool // see RaiseCoverageStarts and ImportPlan.Stage
 }
 
 func loadTrustList(dir string, membership *Membership, peers func() []national.Peer) (trustList *TrustList, err error) {
@@ -276,6 +276,26 @@ func (l *TrustList) MatchesDraft(doc *list.Document) bool {
 	draftList.NextUpdate = doc.NextUpdate
 	payload, err := strictjson.Marshal(draftList) // not validated, because doc is valid if they are equal
 	return err == nil && sm3.Sum(payload) == doc.Digest
+}
+
+// HasUnpublishedChanges reports whether the draft differs from the last published trust list, or from
+// the last signed settings. It does not ask the nodes.
+func (p *Province) HasUnpublishedChanges() (bool, error) {
+	if !p.TrustList.MatchesDraft(p.TrustList.LastPublished()) {
+		return true, nil
+	}
+
+	lastSettings, err := p.LastSettings()
+	if err != nil {
+		return false, err
+	}
+
+	draftSettings, err := p.DraftSettings()
+	if err != nil {
+		return false, err
+	}
+
+	return len(SettingsChanges(lastSettings, draftSettings, false)) > 0, nil
 }
 
 // checkHasNationalList fails unless there is a national list to check grants against.

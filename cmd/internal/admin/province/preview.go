@@ -105,7 +105,7 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 			break
 		}
 
-		warn("a certificate expires soon, so list a renewed one with `hutong province anchor discover`: %s is valid until %s",
+		warn("a certificate expires soon, so list a renewed one with `hutong province enrol`: %s is valid until %s",
 			a.ID, a.Certificate.NotAfter)
 	}
 

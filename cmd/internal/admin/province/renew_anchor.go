@@ -20,7 +20,7 @@ const FingerprintPrefix = "sm3:"
 
 // RenewOptions are the options of RenewAnchor. They have the same meaning as in AnchorSpec.
 type RenewOptions struct {
-	Force, AllowSingle bool
+	Force bool
 }
 
 // RenewAnchor lists the certificate in file as a new anchor with the terms of anchor id, which
@@ -48,7 +48,6 @@ func (l *TrustList) RenewAnchor(id string, file []byte, opts RenewOptions, now t
 
 	spec := l.InheritTerms(old, cert)
 	spec.Force = opts.Force
-	spec.AllowSingle = opts.AllowSingle
 	spec.renewedID = old.ID
 	if listed := l.Draft.findListedRenewal(old, cert); listed != nil && l.Draft.findAnchor(spec.ID) == nil {
 		spec.ID = listed.ID
@@ -198,7 +197,7 @@ func (x *SignerIndex) resolveSharedRenewal(row AnchorSpec, fingerprint string, n
 	}
 
 	if len(specs) == 0 {
-		return nil, errors.New("column renews: no anchor with this fingerprint and role can be renewed; run `hutong province anchor discover` again")
+		return nil, errors.New("column renews: no anchor with this fingerprint and role can be renewed; write the spreadsheet again with --sheet")
 	}
 
 	return specs, nil
@@ -228,7 +227,7 @@ func (x *SignerIndex) buildRenewal(old *ListedSigner, row AnchorSpec, now trust.
 		isEmptyOrSameSet(row.Formats, spec.Formats) &&
 		row.hasStatusTermsOf(spec.AnchorGrant)
 	if !keepsTerms {
-		return AnchorSpec{}, fmt.Errorf("the terms in the row differ from those of anchor %s, which a renewal keeps; run `hutong province anchor discover` again, or clear the column renews",
+		return AnchorSpec{}, fmt.Errorf("the terms in the row differ from those of anchor %s, which a renewal keeps; write the spreadsheet again with --sheet, or clear the column renews",
 			old.ID)
 	}
 

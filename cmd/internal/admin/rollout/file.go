@@ -26,10 +26,8 @@ func (r *run) publishToFile() error {
 	}
 
 	hadPublished := r.province.TrustList.HasPublishedInEpoch() // before this run's list counts as published
-	for _, step := range []func() error{r.publishSettings, r.publishTrustList} {
-		if err := r.runStep(step); err != nil {
-			return err
-		}
+	if err := r.runSteps(r.publishTrustList); err != nil {
+		return err
 	}
 
 	publication := &province.Publication{

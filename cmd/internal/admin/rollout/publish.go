@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
@@ -16,6 +17,11 @@ type Options struct {
 	Signer  Signer
 	// OpenNodes opens the nodes, which the publication then closes. It is not called with OutFile.
 	OpenNodes func() (*Nodes, error)
+
+	// BeforeSigningList, if set, is called once the signer has confirmed a trust list, and may add to the
+	// draft of the settings. The list is then published before the settings instead of after them, so that
+	// a signer who declines it has signed nothing.
+	BeforeSigningList func() error
 
 	OutFile      string // write the signed documents to this file instead of sending them
 	KeyFile      string // the list key; if empty, the keys in the key directory
@@ -137,21 +143,35 @@ func (r *run) publishToNodes() error {
 	}
 
 	r.hadNonRenewalWork = r.hasBundlesToWrite()
-	if err := r.runStep(r.publishSettings); err != nil {
-		return err
-	}
+	err = r.runSteps(func() error {
+		r.AddError(r.sendNationalList(r.province.NationalList))
+		if dataLossErr != nil {
+			return dataLossErr
+		}
 
-	r.AddError(r.sendNationalList(r.province.NationalList))
-	if dataLossErr != nil {
-		r.AddError(dataLossErr)
-		return r.awaitConfirmation()
-	}
-
-	if err := r.runStep(r.publishTrustList); err != nil {
+		return r.publishTrustList()
+	})
+	if err != nil {
 		return err
 	}
 
 	return r.awaitConfirmation()
+}
+
+// runSteps publishes the settings and calls publishLists, each as in runStep.
+func (r *run) runSteps(publishLists func() error) error {
+	steps := []func() error{r.publishSettings, publishLists}
+	if r.BeforeSigningList != nil {
+		slices.Reverse(steps)
+	}
+
+	for _, step := range steps {
+		if err := r.runStep(step); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // awaitConfirmation waits for the nodes, reports on each, and writes the bundles that they need.

@@ -70,6 +70,12 @@ func (r *run) publishTrustList() error {
 		return err
 	}
 
+	if r.BeforeSigningList != nil {
+		if err := r.BeforeSigningList(); err != nil {
+			return err
+		}
+	}
+
 	stopWait := r.Display.ShowWait(phrase.New("signing trust list %d", nextList.Number))
 	progress, err := listManager.SignWith(nextList, keys)
 	stopWait()

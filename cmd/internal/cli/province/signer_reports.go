@@ -19,7 +19,7 @@ import (
 const signerReportsTimeout = time.Minute
 
 // A reportFetcher reads the status log from the first node that can serve it. It connects only when
-// it is used, because a first enrolment needs no nodes.
+// it is used, because a spreadsheet or a draft needs no nodes.
 type reportFetcher struct {
 	cmd    *cobra.Command
 	keyDir *province.Province

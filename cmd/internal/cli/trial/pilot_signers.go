@@ -53,7 +53,8 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 			return err
 		}
 
-		printFindings(w, choice.Rows, plan)
+		menu.PrintRejectedRows(w, choice)
+		printWarnings(w, plan)
 		return nil
 	})
 	if err != nil {
@@ -68,16 +69,7 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	return choice.Rows, err
 }
 
-// printFindings prints the seal makers and CAs that cannot be listed, and the warnings about the
-// other rows.
-func printFindings(w i18n.Printer, rows []*enrol.Row, plan *province.ImportPlan) {
-	for _, row := range rows {
-		if row.Err != nil {
-			cli.PrintHangingIndent(w, 0, "warning: %q is not enrolled, so the files that need it will not be valid: %s",
-				row.Name, row.Err)
-		}
-	}
-
+func printWarnings(w i18n.Printer, plan *province.ImportPlan) {
 	for _, result := range plan.Results {
 		for _, warning := range slices.Concat(result.Notes, result.Warnings) {
 			cli.PrintHangingIndent(w, 0, "warning: %q: %s", result.Anchor.Name, warning)

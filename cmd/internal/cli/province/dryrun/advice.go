@@ -30,7 +30,7 @@ func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	switch f {
 	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut, verdict.RenewalNotListed,
 		verdict.CertificateReplaced:
-		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
+		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province enrol` finds them")
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")
 	case verdict.AnchorNotYetGranted:
@@ -55,7 +55,7 @@ func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	case verdict.CertificateRevoked, verdict.SealMakerRevoked, verdict.OtherSignatureRevoked:
 		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
 	case verdict.CAReplaced:
-		return phrase.New("ask the CA for its new certificate, and list it with `hutong province anchor discover`")
+		return phrase.New("ask the CA for its new certificate, and list it with `hutong province enrol`")
 	case verdict.SealUndecided, verdict.SealMakerLapse:
 		return phrase.New("check that the seal's maker is listed from a date before the file was sealed")
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:

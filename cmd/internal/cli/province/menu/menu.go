@@ -82,6 +82,16 @@ func (d *Dialog) AskForManual(choice *enrol.Choice) (hasManual bool, err error) 
 	return hasManual, err
 }
 
+// PrintRejectedRows warns about the rows that came with the choice, but cannot be imported.
+func PrintRejectedRows(w i18n.Printer, choice *enrol.Choice) {
+	for _, row := range choice.Rows {
+		if row.Err != nil {
+			cli.PrintHangingIndent(w, 0, "warning: %q is not enrolled, so the files that need it will not be valid: %s",
+				row.Name, row.Err)
+		}
+	}
+}
+
 // Title returns the name under which the menu shows a row.
 func Title(row *enrol.Row) string {
 	return i18n.Printable(cmp.Or(row.Name, row.Certificate.SubjectText))
