@@ -48,7 +48,8 @@ func TestJourneysAreShort(t *testing.T) {
 	}{
 		{"coordinator", findCommands(day, "hutong national "), 10, 1},
 		{"operator", findCommands(install, "hutong "), 11, 3},
-		{"authority", append(findCommands(day, "hutong use 11"), findCommands(day, "hutong issuer ")...), 4, 2},
+		{"store", findCommands(day, "hutong issuer sync "), 2, 3},
+		{"officer", append(findCommands(day, "hutong use li"), findCommands(day, "hutong issuer revoke ")...), 2, 1},
 	} {
 		text := strings.Join(journey.lines, "\n")
 		if len(journey.lines) == 0 || len(journey.lines) > journey.maxCommands {

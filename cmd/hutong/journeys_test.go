@@ -34,7 +34,7 @@ import (
 
 // The manual's commands for setup, routine work, a restore and maintenance must give the exit codes
 // and output that its pages show. The play methods run and compare them, with CAs from OpenSSL,
-// CRLs in slapd, and statuses in PostgreSQL and MariaDB. The routine work ends with a backup,
+// CRLs in slapd, and statuses in PostgreSQL. The routine work ends with a backup,
 // followed by the removal of a service hall's token. That token must stay refused after the
 // restore. The "gm" run adds TLCP, key servers and certificate login.
 func TestJourneys(t *testing.T) {
@@ -88,20 +88,17 @@ func TestJourneys(t *testing.T) {
 }
 
 // A journey has what the province of the first day has before it meets Hutong. Each authority has three
-// licences, of which it has revoked the third. Even authorities use PostgreSQL and odd ones MariaDB.
+// licences, of which it has revoked the third. The store has them all in one table.
 type journey struct {
 	*stage
 	pki       *pkitest.PKI
 	directory *servers.LDAP
-	databases [2]*servers.Database
+	store     *servers.Database
 }
 
 func newJourney(t *testing.T, authorities int) *journey {
 	j := &journey{stage: newStage(t), directory: servers.StartForTest(t, servers.StartLDAP)}
-	j.databases = [...]*servers.Database{
-		servers.StartForTest(t, servers.StartPostgreSQL),
-		servers.StartForTest(t, servers.StartMariaDB),
-	}
+	j.store = servers.StartForTest(t, servers.StartPostgreSQL)
 	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{
 		AuthorityCount:    authorities,
 		CRLPartitionCount: 4,
@@ -114,37 +111,23 @@ func newJourney(t *testing.T, authorities int) *journey {
 	}
 
 	j.pki.WriteLicences(j.path("workstation", "licences"), 3)
-	var statements [2]strings.Builder
-	for i, a := range j.pki.Authorities {
-		sql := &statements[i%2]
-		fmt.Fprintf(sql, "CREATE TABLE %s (id int PRIMARY KEY, zzbs varchar(128), zt varchar(8), gxsj %s);",
-			tableName(i), [...]string{"timestamptz", "datetime"}[i%2])
+	var sql strings.Builder
+	sql.WriteString("CREATE TABLE licences (id serial PRIMARY KEY, bfjgdm text, zzbs text, zt text, gxsj timestamptz);")
+	for _, a := range j.pki.Authorities {
 		for n, status := range []string{"正常", "正常", "吊销"} {
 			id := j.pki.Identifier(pkitest.Licence{Signer: a, Serial: n + 1})
-			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);",
-				tableName(i), n+1, id, status)
+			fmt.Fprintf(&sql, "INSERT INTO licences VALUES (DEFAULT, '%s', '%s', '%s', now() - INTERVAL '30' DAY);",
+				a.Code, id, status)
 			j.sharedFiles[licenceFile(a, n+1)] = j.path("workstation", licenceFile(a, n+1))
 		}
 	}
 
-	for i, db := range j.databases {
-		j.must(db.Exec(t.Context(), statements[i].String()))
-	}
-
+	j.must(j.store.Exec(t.Context(), sql.String()))
 	return j
 }
 
 func licenceFile(a *pkitest.Party, serial int) string {
 	return fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial)
-}
-
-// tableName returns an authority's table. The first two have the page's, each in its own database.
-func tableName(authority int) string {
-	if authority < 2 {
-		return "licences"
-	}
-
-	return fmt.Sprint("licences", authority)
 }
 
 func asOnWindows(text string) []byte {
@@ -158,28 +141,14 @@ func (s *stage) waitForNodes(string) {
 
 func (j *journey) playFirstDay() {
 	n := len(j.pki.Authorities)
-	counts := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n))
-	page := counts.Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
-	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
-	writeConnectorFiles := func(who string, i int) {
-		j.writeFile(who, "database.url", []byte(j.databases[i%2].Address))
-		j.writeFile(who, "licences.sql", asOnWindows(query+" "+tableName(i)+"\n"))
-	}
-
-	writeConnectorFiles("police", 0)
+	page := strings.ReplaceAll(string(trusttest.Must(os.ReadFile(firstDayPage))), " 202", fmt.Sprint(" ", n+2))
+	query := regexp.MustCompile("`(SELECT .* licences)`").FindStringSubmatch(page)[1]
 	j.steps = map[string]func(string){
 		"running": j.waitForNodes,
 		"excel":   j.editInExcel,
-		"others": func(string) {
-			for i, a := range j.pki.Authorities[1:] {
-				writeConnectorFiles(a.Code, i+1)
-				j.runLine(a.Code, "hutong use "+a.Code+".profile", anyOutput)
-				j.runLine(a.Code, "hutong issuer sync database.url licences.sql --once", anyOutput)
-			}
-
-			j.assertAllVerdicts()
-		},
-		"sql": func(statement string) { j.must(j.databases[0].Exec(j.Context(), statement)) },
+		"store":   func(string) { j.equipStore(query) },
+		"loaded":  func(string) { j.assertAllVerdicts() },
+		"sql":     func(statement string) { j.must(j.store.Exec(j.Context(), statement)) },
 		"crl": func(string) {
 			third := j.pki.Authorities[2]
 			j.must(j.directory.PutCRL(j.pki.DN(third.Partition), j.pki.CRL(third.Partition, third)))
@@ -190,8 +159,14 @@ func (j *journey) playFirstDay() {
 	j.assertValidAtMirror()
 }
 
-// editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in
-// GB 18030 with CRLF.
+// equipStore gives the store's machine its profiles, its database's address and its query.
+func (j *journey) equipStore(query string) {
+	j.must(os.Rename(j.path("workstation", "profiles"), j.path("store", "profiles")))
+	j.writeFile("store", "database.url", []byte(j.store.Address))
+	j.writeFile("store", "licences.sql", asOnWindows(query+"\n"))
+}
+
+// editInExcel shortens the first authority's interval, and saves the issuers' rows as store.csv too.
 func (j *journey) editInExcel(string) {
 	rows := readRows(j.path("workstation", "anchors.csv"))
 	for _, row := range rows {
@@ -200,11 +175,20 @@ func (j *journey) editInExcel(string) {
 		}
 	}
 
+	j.saveAsExcel("anchors.csv", rows)
+
+	rolesColumn := slices.Index(rows[0], "roles")
+	issuers := slices.DeleteFunc(slices.Clone(rows[1:]), func(row []string) bool { return row[rolesColumn] != "issuer" })
+	j.saveAsExcel("store.csv", append(rows[:1], issuers...))
+}
+
+// saveAsExcel saves a file as Chinese Excel does: in GB 18030 with CRLF.
+func (j *journey) saveAsExcel(name string, rows [][]string) {
 	var saved bytes.Buffer
 	w := csv.NewWriter(simplifiedchinese.GB18030.NewEncoder().Writer(&saved))
 	w.UseCRLF = true
 	j.must(w.WriteAll(rows))
-	j.writeFile("workstation", "anchors.csv", saved.Bytes())
+	j.writeFile("workstation", name, saved.Bytes())
 }
 
 func readRows(path string) [][]string {

@@ -69,7 +69,11 @@ func newStage(t *testing.T) *stage {
 	}
 
 	// Only a loaded machine needs longer than the default.
-	s.flags = map[string]string{"hutong province publish": "--wait 3m", "hutong province access remove": "--wait 3m"}
+	s.flags = map[string]string{
+		"hutong province publish":       "--wait 3m",
+		"hutong province enrol":         "--wait 3m",
+		"hutong province access remove": "--wait 3m",
+	}
 	for s.addresses == nil {
 		network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(256))
 		if claim, err := net.Listen("tcp", network+"254:7099"); err == nil {
