@@ -27,8 +27,6 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-const otherType = "11100000000013127D001"
-
 // Discovery proposes consent only once it has the CA's certificate. The import lists the signers
 // with default terms, and a second import adds only a new type. The samples start with the CA's
 // certificate and a genuine licence from each of two authorities.

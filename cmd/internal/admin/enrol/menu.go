@@ -46,7 +46,7 @@ func NewMenu(draft *province.Draft, rows []*Row, allowsNoChain bool) *Menu {
 		}
 	}
 
-	withdrawConsentOfUnneededCAs(rows)
+	withdrawUnneededProposals(rows)
 
 	isIssuerName := map[certs.Name]bool{}
 	for _, row := range rows {
@@ -78,8 +78,9 @@ func NewMenu(draft *province.Draft, rows []*Row, allowsNoChain bool) *Menu {
 	return m
 }
 
-// withdrawConsentOfUnneededCAs keeps a stranger's sample from getting its CA proposed.
-func withdrawConsentOfUnneededCAs(rows []*Row) {
+// withdrawUnneededProposals keeps a stranger's sample from getting its CA, or a new format of its
+// seal maker, proposed.
+func withdrawUnneededProposals(rows []*Row) {
 	isNeeded := map[*Row]bool{}
 	for _, row := range rows {
 		for _, needed := range row.Needs {
@@ -88,7 +89,9 @@ func withdrawConsentOfUnneededCAs(rows []*Row) {
 	}
 
 	for _, row := range rows {
-		if row.isCA() && !row.renewsCA && !isNeeded[row] {
+		isOrdinaryCA := row.isCA() && !row.renewsCA
+		isSampledMaker := row.IsListed && row.SampleCount > 0 && slices.Equal(row.Roles, []list.Role{list.RoleSealMaker})
+		if (isOrdinaryCA || isSampledMaker) && !isNeeded[row] {
 			row.HasConsent = false
 		}
 	}

@@ -1,5 +1,3 @@
-//go:build integration
-
 package enrol_test
 
 import (
@@ -39,8 +37,8 @@ var bureauCode = trusttest.AuthorityCode("310000", 1)
 const noCodeInCertificate = ""
 
 func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
-	w := &renewalWorld{root: ofdtest.NewRootCA(t, "Root"), certifiedCode: certifiedCode}
-	w.world = &world{t: t, samples: t.TempDir(), province: newAdmittedProvince(t, w.root.Certificate)}
+	w := &renewalWorld{world: &world{t: t, samples: t.TempDir()}, certifiedCode: certifiedCode}
+	w.province, w.root = copyAdmittedProvince(t)
 	w.ca = w.listNewCA()
 	template := certs.Template{CommonName: "制章系统", NotBefore: daysFromNow(-300), NotAfter: daysFromNow(30)}
 	w.maker = w.ca.Issue(t, template)
@@ -49,7 +47,7 @@ func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
 		ID:          "maker",
 		Name:        "制章系统",
 		Authority:   w.province.Request.Authority,
-		AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}},
+		AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}, Formats: []string{"OFD"}},
 	})
 
 	template.CommonName = "示例局"
@@ -333,7 +331,7 @@ func TestDoubtfulRenewalsNeedConsent(t *testing.T) {
 	}
 
 	for _, test := range doubtfulRenewals {
-		for _, certifiedCode := range []string{"", bureauCode} {
+		for _, certifiedCode := range []string{noCodeInCertificate, bureauCode} {
 			t.Run(test.name+"/code="+certifiedCode, func(t *testing.T) {
 				w := newRenewalWorld(t, certifiedCode)
 				test.prepare(w, w.renewalTemplate())
@@ -367,23 +365,6 @@ func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
 
 	_, rows := w.discover()
 	assertEqual(t, "new anchors", len(w.importRows(rows)), 0)
-}
-
-// After an authority is withdrawn, discovery finds a sample with another of its certificates. That
-// row must not be marked for import.
-func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
-	w := newWorld(t)
-	_, rows := w.discover()
-	if _, _, err := w.importViaSheet(rows); err != nil {
-		t.Fatal(err)
-	}
-
-	code := w.Authorities[0].Code
-	must(w.province.TrustList.ChangeAuthorityStatus(code, province.AnchorStatusChange{Status: list.Withdrawn}, now()))
-	second := w.Issue(pkitest.Profile{Name: "审批专用章", Code: code})
-	w.writeLicence("second", pkitest.Licence{Signer: second})
-	_, rows = w.discover()
-	assertEqual(t, "consent", w.findRow(rows, second).HasConsent, false)
 }
 
 // The listed issuer "bureau" has no heartbeat interval. A second seal of that authority gets the

@@ -1,8 +1,7 @@
-//go:build integration
-
 package enrol_test
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,11 +17,13 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+
+const otherType = "11100000000013127D001"
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
@@ -58,8 +59,47 @@ func newAdmittedProvince(t *testing.T, root *certs.Certificate) *province.Provin
 	return p
 }
 
-// A world is a province with a PKI and a folder of samples, which has the CA and one licence of
-// each of two authorities.
+// A provinceTemplate is a new key directory and its national root. Copying it is much faster than
+// founding a federation for every test.
+type provinceTemplate struct {
+	root  ofdtest.Identity
+	dirs  []string
+	files map[string][]byte // by relative path
+}
+
+var sharedTemplate *provinceTemplate
+
+// copyAdmittedProvince is like newAdmittedProvince, but always uses the same root and keys.
+func copyAdmittedProvince(t *testing.T) (*province.Province, ofdtest.Identity) {
+	if sharedTemplate == nil {
+		sharedTemplate = &provinceTemplate{root: ofdtest.NewRootCA(t, "Root"), files: map[string][]byte{}}
+		dir := os.DirFS(newAdmittedProvince(t, sharedTemplate.root.Certificate).Dir())
+		must(0, fs.WalkDir(dir, ".", func(path string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+			case entry.IsDir():
+				sharedTemplate.dirs = append(sharedTemplate.dirs, path)
+			default:
+				sharedTemplate.files[path], err = fs.ReadFile(dir, path)
+			}
+
+			return err
+		}))
+	}
+
+	dir := t.TempDir()
+	for _, name := range sharedTemplate.dirs {
+		must(0, os.MkdirAll(filepath.Join(dir, name), 0o700))
+	}
+
+	for name, content := range sharedTemplate.files {
+		must(0, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+	}
+
+	return must(province.Load(dir)), sharedTemplate.root
+}
+
+// A world is a province with a folder of samples. Only newWorld gives it a PKI.
 type world struct {
 	*pkitest.PKI
 	t        *testing.T
@@ -73,31 +113,10 @@ type world struct {
 // withoutForce is an argument of RenewAnchor.
 var withoutForce province.RenewOptions
 
-func newWorld(t *testing.T) *world {
-	tier.RequireTool(t, "openssl")
-	w := &world{
-		t:       t,
-		samples: t.TempDir(),
-		PKI: pkitest.New(
-			t,
-			t.TempDir(),
-			pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"},
-		),
-	}
-	w.province = newAdmittedProvince(t, w.Root.Certificate)
-	w.WriteLicences(w.samples, 1)
-	w.writeSample("ca.cer", w.CA.Certificate.Raw)
-	return w
-}
-
 func (w *world) writeSample(name string, file []byte) {
 	if err := os.WriteFile(filepath.Join(w.samples, name), file, 0o600); err != nil {
 		w.t.Fatal(err)
 	}
-}
-
-func (w *world) writeLicence(name string, l pkitest.Licence) {
-	w.writeSample(name+".ofd", w.Seal(l).Zip(w.t))
 }
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
@@ -111,24 +130,6 @@ func (w *world) importViaSheet(rows []*enrol.Row) ([]*enrol.Row, *province.Impor
 	read, _, err := enrol.ReadSheet(enrol.EncodeSheet(rows, i18n.ZH))
 	plan := must(enrol.PlanImport(w.province.TrustList, must(read, err), now()))
 	return read, plan, plan.Save(now())
-}
-
-// findRowOfAuthority returns the row of a party whose authority is code, or any if code is "".
-func (w *world) findRowOfAuthority(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.Row {
-	w.t.Helper()
-	for _, r := range rows {
-		if r.Certificate.Digest() == x.Certificate.Digest() && (code == "" || r.Authority == code) {
-			return r
-		}
-	}
-
-	w.t.Fatalf("no row for %s %s", x.Name, code)
-	return nil
-}
-
-func (w *world) findRow(rows []*enrol.Row, x *pkitest.Party) *enrol.Row {
-	w.t.Helper()
-	return w.findRowOfAuthority(rows, x, "")
 }
 
 func remarks(r *enrol.Row) string {
@@ -147,6 +148,12 @@ func (w *world) readReports(req api.SignerReportsRequest) (response api.SignerRe
 	for _, report := range w.reports.Certificates {
 		if slices.Contains(req.Certificates, report.Subject) {
 			response.Certificates = append(response.Certificates, report)
+		}
+	}
+
+	for _, report := range w.reports.Seals {
+		if slices.Contains(req.Seals, report.Subject) {
+			response.Seals = append(response.Seals, report)
 		}
 	}
 

@@ -1,0 +1,143 @@
+//go:build integration && unix
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// BenchmarkEnrol compares the CPU time of `enrol` for 10,000 new authorities with that of the four
+// commands that release 1.2.0 needs. The nodes' time is not included.
+//
+//	export NEW=$PWD/hutong OLD=/path/to/hutong-1.2.0
+//	go test -tags integration -timeout 1h ./cmd/hutong -run '^$' -bench Enrol -benchtime 1x
+func BenchmarkEnrol(b *testing.B) {
+	if os.Getenv("NEW") == "" || os.Getenv("OLD") == "" {
+		b.Skip("set NEW and OLD to the programs to compare")
+	}
+
+	files := b.TempDir()
+	writeEnrolSamples(b, files, 10_000)
+	samples := filepath.Join(files, "samples")
+
+	oldTime := measureCommands(b, os.Getenv("OLD"), files,
+		"province anchor discover --dir sh "+samples,
+		"province anchor import --dir sh anchors.csv --yes",
+		"province try --dir sh "+filepath.Join(samples, "licences"),
+		"province publish --dir sh --yes --wait 10m",
+	)
+	newTime := measureCommands(b, os.Getenv("NEW"), files,
+		"province enrol --dir sh --enrol proposed --yes --wait 10m "+samples)
+
+	b.ReportMetric(oldTime.Seconds(), "old-cpu-s")
+	b.ReportMetric(newTime.Seconds(), "new-cpu-s")
+}
+
+// writeEnrolSamples writes root.cer, and the folder samples with a CA and one licence of each authority.
+func writeEnrolSamples(b *testing.B, dir string, authorityCount int) {
+	now := trust.TimeOf(time.Now())
+	issue := func(ca ofdtest.Identity, template certs.Template) ofdtest.Identity {
+		template.NotBefore = now - 100*trusttest.Day
+		template.NotAfter = now + 600*trusttest.Day
+		return ca.Issue(b, template)
+	}
+
+	write := func(name string, content []byte) {
+		path := filepath.Join(dir, name)
+		trusttest.Must(0, os.MkdirAll(filepath.Dir(path), 0o700))
+		trusttest.Must(0, os.WriteFile(path, content, 0o600))
+	}
+
+	root := ofdtest.NewRootCA(b, "Root")
+	ca := issue(root, certs.Template{CommonName: "CA", IsCA: true})
+	maker := issue(ca, certs.Template{CommonName: "制章系统"})
+	write("root.cer", root.Certificate.Raw)
+	write("samples/ca.cer", ca.Certificate.Raw)
+
+	for n := range authorityCount {
+		code := string(trusttest.Must(identifier.MakeUSCC("11", "310000", fmt.Sprintf("7%07d", n))))
+		signer := issue(ca, certs.Template{CommonName: fmt.Sprintf("示例第%d局", n), OrganizationCode: code})
+		seal := ofdtest.Seal{
+			Version:   4,
+			Maker:     maker,
+			Signers:   [][]byte{signer.Certificate.Raw},
+			CreatedAt: signer.Certificate.NotBefore,
+			NotBefore: signer.Certificate.NotBefore,
+			NotAfter:  signer.Certificate.NotAfter,
+		}
+		value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(b), Time: now - trusttest.Day}
+		id := trusttest.Must(identifier.NewLicence(licence, code, "00000000001", 1))
+		document := ofdtest.Document("证照标识", id.Text(), "有效期截止日期", "长期")
+		write("samples/licences/"+code+".ofd", document.Sign(b, ofdtest.SignOptions{Value: value}).Zip(b))
+	}
+}
+
+// measureCommands founds a province with one node under the root in files, and returns the CPU time that
+// program then needs for lines. Every command must succeed.
+func measureCommands(b *testing.B, program, files string, lines ...string) (total time.Duration) {
+	dir := b.TempDir()
+	newCommand := func(line string) *exec.Cmd {
+		cmd := exec.Command(program, strings.Fields(line)...)
+		cmd.Dir = dir
+		cmd.Env = []string{
+			"HUTONG_LANG=en",
+			"HUTONG_PASSPHRASE=a passphrase of the tests",
+			"XDG_CONFIG_HOME=" + filepath.Join(dir, "config"),
+			config.TuningVariable + "=diskLimit=2m", // other tests share the disk
+		}
+		return cmd
+	}
+
+	run := func(line string) (stdout []byte, cpuTime time.Duration) {
+		var stderr strings.Builder
+		cmd := newCommand(line)
+		cmd.Stderr = &stderr
+		stdout, err := cmd.Output()
+		if err != nil {
+			b.Fatalf("hutong %s: %v\n%s%s", line, err, stdout[max(0, len(stdout)-2000):], &stderr)
+		}
+
+		return stdout, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	}
+
+	run("national init --dir national 协调方 --keys 1 --threshold 1 --root " + filepath.Join(files, "root.cer"))
+	run(fmt.Sprint("province init 310000 --dir sh --plain-http --nodes 1 --base-port ", freeBasePort(b.Fatalf, 1)))
+	run("national admit --dir national sh/request.json")
+	run("national sign --dir national --offline --yes")
+	run("province join national/national.json --dir sh")
+	passphrase, _ := run("province pack --show-passphrase --dir sh")
+	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "node.passphrase"), passphrase, 0o600))
+	run("node install sh/node-1.tar --dir node --passphrase-file node.passphrase")
+
+	node := newCommand("node run --dir node --passphrase-file node.passphrase")
+	trusttest.Must(0, node.Start())
+	defer func() {
+		_ = node.Process.Kill()
+		_ = node.Wait()
+	}()
+
+	run("use sh/hutong.profile")
+	run("status --wait 3m")
+	run("province publish --dir sh --yes --wait 3m")
+
+	for _, line := range lines {
+		_, cpuTime := run(line)
+		b.Logf("%.1f s: %s", cpuTime.Seconds(), line)
+		total += cpuTime
+	}
+
+	return total
+}

@@ -1,0 +1,333 @@
+package enrol_test
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestWhyAFileIsSkipped(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	genuine := w.sealLicence(licence{signer: w.bureau, authority: bureauCode})
+	pdfSignedWith := func(value ofdtest.Value) []byte {
+		value.Signer = w.bureau
+		value.Time = now()
+		return pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
+	}
+
+	pdf := pdfSignedWith(ofdtest.Value{})
+	headerLength := bytes.IndexByte(pdf, '\n') + 1
+	copyFields := []string{"加注件制作事由", "办理居住登记", "加注件有效期截止时间", "20991231"}
+	for _, test := range []struct {
+		file       string
+		content    []byte
+		wantReason string // empty if the file counts
+	}{
+		{"licence.ofd", genuine.Zip(t), ""},
+		{"licence.pdf", pdf, ""},
+		{"certificate.CER", w.bureau.Certificate.Raw, ""},
+		{"corrupt.cer", []byte("text"), "no readable certificate"},
+		{"key.pem", []byte("-----BEGIN PRIVATE KEY-----"), "contains a private key"},
+		{"seal.PFX", []byte("binary"), "contains a private key"},
+		{"stranger.csv", []byte("consent\nyes\n"), "not a signed credential"},
+		{"resaved.pdf", slices.Concat(pdf[:headerLength], []byte("%x\n"), pdf[headerLength:]), "re-saved"},
+		{"altered.ofd", genuine.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), "sign"},
+		{"forged-seal.ofd", w.sealLicence(licence{signer: w.bureau, isSealForged: true}).Zip(t), "does not verify"},
+		{"copy.ofd", w.sealLicence(licence{signer: w.bureau, extraFields: copyFields}).Zip(t), "annotated copy"},
+		{"early.ofd", w.sealLicence(licence{signer: w.bureau, daysAgo: 301}).Zip(t), "not in force"},
+	} {
+		t.Run(test.file, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), test.file)
+			must(0, os.WriteFile(path, test.content, 0o600))
+			survey := must(enrol.SurveyFiles(t.Context(), []string{path}, ignoreProgress))
+
+			assertEqual(t, "files", survey.FileCount, 1)
+			assertEqual(t, "is skipped", len(survey.SkipGroups) > 0, test.wantReason != "")
+			if test.wantReason != "" {
+				assertContains(t, survey.SkipGroups[0].Reason.String(), test.wantReason)
+				assertEqual(t, "licences", survey.LicenceCount, 0)
+			}
+		})
+	}
+}
+
+func TestSurveyWalksFolders(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	must(0, os.Mkdir(filepath.Join(w.samples, "old"), 0o700))
+	w.writeSample("old/b.txt", []byte("text"))
+	w.writeSample("a.txt", []byte("text"))
+	w.writeSample("old/ca.cer", w.ca.Certificate.Raw)
+	must(0, os.Symlink("missing", filepath.Join(w.samples, "broken.ofd")))
+	link := filepath.Join(t.TempDir(), "link")
+	must(0, os.Symlink(w.samples, link))
+
+	survey := must(enrol.SurveyFiles(t.Context(), []string{link}, ignoreProgress))
+	assertEqual(t, "files", survey.FileCount, 4)
+	assertEqual(t, "reasons", len(survey.SkipGroups), 2)
+	assertEqual(t, "texts", survey.SkipGroups[0].Paths, []string{link + "/a.txt", link + "/old/b.txt"})
+	assertContains(t, survey.SkipGroups[1].Reason.String(), "cannot be read")
+
+	assertEqual(t, "certificate files", must(enrol.CertificateFiles(t.Context(), link)), []string{link + "/old/ca.cer"})
+	assertEqual(t, "one file", must(enrol.CertificateFiles(t.Context(), link+"/a.txt")), []string{link + "/a.txt"})
+
+	_, err := enrol.SurveyFiles(t.Context(), []string{link + "-missing"}, ignoreProgress)
+	assertEqual(t, "a missing folder fails", err != nil, true)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = enrol.SurveyFiles(ctx, []string{link}, ignoreProgress)
+	assertEqual(t, "error after an interruption", err, context.Canceled)
+}
+
+func TestReadSigners(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	w.writeSample("a.ofd", w.sealLicence(licence{signer: w.bureau, authority: taxCode}).Zip(t))
+	signers, _ := enrol.ReadSigners(t.Context(), filepath.Join(w.samples, "a.ofd"))
+	assertEqual(t, "authority", signers.Authority, taxCode)
+	assertEqual(t, "types", signers.Types, []string{pkitest.DefaultType})
+	assertEqual(t, "signers", len(signers.Signers), 2)
+	assertEqual(t, "the second role", signers.Signers[1].Role, list.RoleSealMaker)
+
+	signers, reason := enrol.ReadSigners(t.Context(), filepath.Join(w.samples, "missing.ofd"))
+	assertEqual(t, "signers of a missing file", signers, nil)
+	assertContains(t, reason.String(), "cannot be read")
+}
+
+// Each case adds samples, and returns the certificate whose row is examined. That row has exactly the
+// wanted remarks, in order.
+func TestProposalForOneCertificate(t *testing.T) {
+	type identity = ofdtest.Identity
+	const identityCard = otherType
+	addTaxLicence := func(w *renewalWorld, l licence) identity {
+		l.signer = w.issue(w.ca, "税务局", taxCode)
+		w.addLicence(l)
+		return l.signer
+	}
+
+	for _, test := range []struct {
+		name                      string
+		prepare                   func(*renewalWorld) identity
+		wantRemarks               []string
+		wantConsent, wantPositive bool
+	}{
+		{"a state organ's licence", func(w *renewalWorld) identity {
+			return addTaxLicence(w, licence{authority: taxCode})
+		}, nil, true, true},
+		{"an identity card", func(w *renewalWorld) identity {
+			return addTaxLicence(w, licence{authority: taxCode, typeCode: identityCard})
+		}, nil, true, false},
+		{"a file without an identifier", func(w *renewalWorld) identity {
+			return addTaxLicence(w, licence{})
+		}, []string{"companies and individuals sign files too"}, false, false},
+		{"a licence that names a different authority", func(w *renewalWorld) identity {
+			return addTaxLicence(w, licence{authority: healthCode})
+		}, []string{"cannot be imported as it is"}, false, true},
+		{"a listed signer", func(w *renewalWorld) identity {
+			w.addSampleSignedBy(w.bureau)
+			return w.bureau
+		}, nil, true, false},
+		{"a listed signer's bare certificate", func(w *renewalWorld) identity {
+			w.addSampleCertificate(w.bureau)
+			return w.bureau
+		}, nil, true, false},
+		{"a listed seal maker's bare certificate", func(w *renewalWorld) identity {
+			w.addSampleCertificate(w.maker)
+			return w.maker
+		}, nil, true, false},
+		{"a listed signer that has only co-signed", func(w *renewalWorld) identity {
+			w.addSampleSignedBy(w.issue(w.ca, "某公司", ""), w.bureau)
+			return w.bureau
+		}, nil, true, false},
+		{"a listed signer with a new type", func(w *renewalWorld) identity {
+			w.addLicence(licence{signer: w.bureau, authority: bureauCode, typeCode: otherType})
+			return w.bureau
+		}, []string{"not listed yet: " + otherType}, true, false},
+		{"a suspended signer", func(w *renewalWorld) identity {
+			w.changeStatus("bureau", list.Suspended)
+			w.addSampleSignedBy(w.bureau)
+			return w.bureau
+		}, []string{"the anchor is suspended"}, false, false},
+		{"a listed certificate in a new role", func(w *renewalWorld) identity {
+			w.addSampleSignedBy(w.maker)
+			return w.maker
+		}, []string{"companies and individuals", "`authority` is empty"}, false, false},
+		{"a platform's certificate for a new authority", func(w *renewalWorld) identity {
+			platform := w.issue(w.ca, "平台", "")
+			w.listIssuer("platform", healthCode, platform)
+			w.addLicence(licence{signer: platform, authority: taxCode})
+			return platform
+		}, []string{"also listed as platform", "no authority code"}, false, true},
+		{"a bare certificate", func(w *renewalWorld) identity {
+			signer := w.issue(w.ca, "税务局", taxCode)
+			w.addSampleCertificate(signer)
+			return signer
+		}, []string{"signed no sample", "missing credential format"}, false, false},
+		{"a co-signer", func(w *renewalWorld) identity {
+			holder := w.issue(w.ca, "张三", "")
+			w.addSampleSignedBy(w.bureau, holder)
+			return holder
+		}, []string{"only co-signed", "`authority` is empty"}, false, false},
+		{"a timestamping service", func(w *renewalWorld) identity {
+			stamper := w.issueTimestamper()
+			addTaxLicence(w, licence{authority: taxCode, timestamper: &stamper})
+			return stamper
+		}, []string{"anybody can add a timestamp"}, false, false},
+		{"a listed seal maker that a stranger uses", func(w *renewalWorld) identity {
+			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode})
+			return w.maker
+		}, nil, true, false},
+		{"a stranger's seal maker", func(w *renewalWorld) identity {
+			maker := w.issue(w.ca, "新系统", "")
+			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode, maker: maker})
+			return maker
+		}, []string{"no signer with consent"}, false, false},
+		{"an expired seal maker", func(w *renewalWorld) identity {
+			maker := w.ca.Issue(w.t, certs.Template{CommonName: "旧系统", NotBefore: daysFromNow(-90), NotAfter: daysFromNow(-9)})
+			addTaxLicence(w, licence{authority: taxCode, maker: maker})
+			return maker
+		}, []string{"after its certificate had expired"}, true, false},
+		{"a listed CA that no sample needs", func(w *renewalWorld) identity {
+			w.addSampleCertificate(w.ca)
+			return w.ca
+		}, nil, true, false},
+		{"a new CA that no sample needs", func(w *renewalWorld) identity {
+			ca := w.issueCA("新CA")
+			w.addSampleCertificate(ca)
+			return ca
+		}, []string{"no sample needs this CA"}, false, false},
+		{"a CA's second certificate", func(w *renewalWorld) identity {
+			ca := w.recertifyCA()
+			w.addSampleCertificate(ca)
+			return ca
+		}, []string{"an additional certificate for the key of a CA"}, true, false},
+		{"a CA without a chain", func(w *renewalWorld) identity {
+			w.setGrantForSingleSigners(true)
+			ca := ofdtest.NewRootCA(w.t, "Private CA")
+			w.addSampleCertificate(ca)
+			return ca
+		}, []string{"cannot be imported: no chain"}, false, false},
+		{"a signer without a chain", func(w *renewalWorld) identity {
+			signer := w.issueWithoutChain("专利局", taxCode)
+			w.addLicence(licence{signer: signer, authority: taxCode})
+			return signer
+		}, []string{"cannot be imported: no chain"}, false, true},
+		{"a signer without a chain, with the grant", func(w *renewalWorld) identity {
+			w.setGrantForSingleSigners(true)
+			signer := w.issueWithoutChain("专利局", taxCode)
+			w.addLicence(licence{signer: signer, authority: taxCode})
+			return signer
+		}, []string{"may vouch for it as a single signer"}, false, true},
+		{"a renewal", func(w *renewalWorld) identity {
+			signer := w.ca.Issue(w.t, w.renewalTemplate())
+			w.addLicence(licence{signer: signer, authority: bureauCode})
+			return signer
+		}, nil, true, false},
+		{"a listed renewal", func(w *renewalWorld) identity {
+			signer := w.ca.Issue(w.t, w.renewalTemplate())
+			w.listIssuer("next", bureauCode, signer)
+			w.addSampleSignedBy(signer)
+			return signer
+		}, nil, true, false},
+		{"a seal maker's renewal with a new key", func(w *renewalWorld) identity {
+			maker := w.issue(w.ca, "制章系统", "")
+			w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: maker})
+			return maker
+		}, nil, true, false},
+		{"an expired renewal", func(w *renewalWorld) identity {
+			template := w.renewalTemplate()
+			template.NotAfter = daysFromNow(-1)
+			signer := w.recertifySameKey(w.bureau, template)
+			w.addSampleCertificate(signer)
+			return signer
+		}, []string{"cannot be a renewal", "is not its successor"}, false, false},
+		{"a renewal whose seal is suspended", func(w *renewalWorld) identity {
+			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
+			file := w.sealLicence(licence{signer: signer, authority: bureauCode}).Zip(w.t)
+			w.writeSample("a.ofd", file)
+			seal := must(formats.ReadAs(string(file), "ofd", nil)).Seals[0]
+			w.reports.Seals = []api.SignerReport{{Subject: seal.Subject, Status: statuslog.StatusSuspended}}
+			return signer
+		}, []string{"a seal in the samples"}, false, false},
+		{"a second seal that has all the expiring anchor's grants", func(w *renewalWorld) identity {
+			w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
+			signer := w.issue(w.ca, "审批专用章", bureauCode)
+			w.addLicence(licence{signer: signer, authority: bureauCode})
+			return signer
+		}, nil, true, false},
+		{"a second seal beside the renewal", func(w *renewalWorld) identity {
+			w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
+			signer := w.issue(w.ca, "审批专用章", bureauCode)
+			w.addLicence(licence{signer: signer, authority: bureauCode})
+			return signer
+		}, nil, true, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newRenewalWorld(t, bureauCode)
+			signer := test.prepare(w)
+			_, rows := w.discover()
+			row := w.rowOf(rows, signer)
+
+			if len(row.Remarks) != len(test.wantRemarks) {
+				t.Fatalf("remarks = %q, want %q", remarks(row), test.wantRemarks)
+			}
+
+			for i, want := range test.wantRemarks {
+				assertContains(t, row.Remarks[i].String(), want)
+			}
+
+			assertEqual(t, "consent", row.HasConsent, test.wantConsent)
+			assertEqual(t, "positive coverage", row.PositiveCoverage, test.wantPositive)
+		})
+	}
+}
+
+func TestRowsSummarizeTheirSamples(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	newSigner := w.issue(w.ca, "税务局", taxCode)
+	renewed := w.ca.Issue(t, w.renewalTemplate())
+	unnamed := w.issue(w.ca, "卫健委", healthCode)
+	for _, daysAgo := range []int{2, 4, 3} {
+		w.addLicence(licence{signer: newSigner, authority: taxCode, daysAgo: daysAgo})
+		w.addLicence(licence{signer: renewed, authority: bureauCode, daysAgo: daysAgo})
+	}
+
+	w.addSampleSignedBy(unnamed)
+	w.addSampleCertificate(newSigner)
+	w.addSampleCertificate(w.root)
+	w.addSampleCertificate(w.ca)
+	_, rows := w.discover()
+
+	assertEqual(t, "rows, those to decide first", strings.Join(namesOf(rows), " "), "卫健委 CA 示例局 税务局 制章系统")
+	for code, row := range map[string]*enrol.Row{taxCode: w.rowOf(rows, newSigner), bureauCode: w.rowOf(rows, renewed)} {
+		assertEqual(t, "samples", row.SampleCount, 3)
+		assertEqual(t, "days between the first and the last", (row.LastSignedAt-row.FirstSignedAt+3600)/86400, 2)
+		assertEqual(t, "code in the licences", row.ClaimedAuthority, code)
+		assertEqual(t, "needs", namesOf(row.Needs), []string{"CA", "制章系统"})
+	}
+
+	assertEqual(t, "code in a PDF", w.rowOf(rows, unnamed).ClaimedAuthority, "")
+	assertEqual(t, "code in the certificate", w.rowOf(rows, unnamed).Authority, healthCode)
+}
+
+func TestProposalNeedsANationalList(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	w.province.NationalList = nil
+	_, err := new(enrol.Survey).ProposeRows(w.province, enrol.WithoutLog, now())
+	assertEqual(t, "error", err, province.ErrNoNationalList)
+}
