@@ -115,6 +115,23 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 				w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode})
 			},
 		},
+		{
+			name: "a listed signer's new seal maker", menu: "新系统", proposed: "新系统", first: "新系统",
+			prepare: func(w *renewalWorld) {
+				w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: w.issue(w.ca, "新系统", "")})
+			},
+		},
+		{name: "a seal maker's renewal that only a stranger uses", menu: "某公司", enter: "制章系统", proposed: "制章系统",
+			first: "某公司 制章系统",
+			prepare: func(w *renewalWorld) {
+				w.certifiedCode = ""
+				template := w.renewalTemplate()
+				template.CommonName = "制章系统"
+				template.CRLAddresses = nil
+				maker := w.recertifySameKey(w.maker, template)
+				w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode, maker: maker})
+			},
+		},
 		{name: "a CA's second certificate", menu: "CA", proposed: "CA", first: "CA", prepare: func(w *renewalWorld) {
 			w.addSampleCertificate(w.recertifyCA())
 		}},
@@ -275,7 +292,7 @@ func TestFindEntries(t *testing.T) {
 func TestSignerOfARemovedRootNeedsForce(t *testing.T) {
 	w := newRenewalWorld(t, bureauCode)
 	w.setGrantForSingleSigners(true)
-	w.province.NationalList.Roots[0] = ofdtest.NewRootCA(t, "New root").Certificate
+	w.removeRoot()
 	w.addSampleSignedBy(w.bureau)
 	menu := w.newMenu()
 	assertContains(t, remarks(menu.Entries[0]), "its root is not in the national list")
@@ -426,4 +443,36 @@ func TestSpreadsheetMarksNoSignerWhoseCAIsDeclined(t *testing.T) {
 			assertEqual(t, "has an error", rows[0].Err != nil, test.wantErr)
 		})
 	}
+}
+
+// The rows that renew a platform for several anchors have no id, and differ only in their role.
+func TestPlatformRenewalsOfTwoRolesAreNotMerged(t *testing.T) {
+	w := newRenewalWorld(t, noCodeInCertificate)
+	w.listIssuer("tax", taxCode, w.bureau)
+	for id, code := range map[string]string{"maker-1": bureauCode, "maker-2": taxCode} {
+		w.listAnchor(province.AnchorSpec{
+			Certificate: w.bureau.Certificate,
+			ID:          id,
+			Name:        id,
+			Authority:   code,
+			AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}},
+		})
+	}
+
+	w.addSampleCertificate(w.ca.Issue(t, w.renewalTemplate()))
+	plan := must(choose(w.newMenu(), "1", "2").Plan(w.province.TrustList, now()))
+	assertEqual(t, "new anchors", len(plan.Results), 4)
+}
+
+func TestSignersShareWhatTheyNeed(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	ca := w.issueCA("新CA")
+	w.addSampleCertificate(ca)
+	tax := w.issue(ca, "税务局", taxCode)
+	w.addLicence(licence{signer: tax, authority: taxCode})
+	w.addLicence(licence{signer: w.issue(ca, "卫健委", healthCode), authority: healthCode})
+	menu := w.newMenu()
+	w.rowOf(menu.Entries, ca).HasConsent = false // as if it had a warning
+
+	assertEqual(t, "enrolled", w.plannedNames(choose(menu, enrol.Proposed)), "税务局 卫健委 新CA")
 }

@@ -69,9 +69,8 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 
 	s.proposePositiveCoverage(keyDir.TrustList, rowsBySigner)
 	for _, cert := range s.certificates {
-		isNewCA := cert.IsCA && builder.caRowsByDigest[cert.Digest()] == nil
 		isSameCert := func(root *certs.Certificate) bool { return root.Digest() == cert.Digest() }
-		if isNewCA && !slices.ContainsFunc(keyDir.NationalList.Roots, isSameCert) {
+		if cert.IsCA && !slices.ContainsFunc(keyDir.NationalList.Roots, isSameCert) {
 			builder.ensureCARow(cert)
 		}
 	}
@@ -202,7 +201,7 @@ func (s *Survey) proposePositiveCoverage(trustList *province.TrustList, rowsBySi
 			isExcluded[row.Authority] = true
 		}
 
-		if s.statsBySigner[signer].hasIdentifiers && row.HeartbeatInterval > 0 {
+		if s.statsBySigner[signer].hasIdentifiers {
 			isEligible[row.Authority] = true
 		}
 	}

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"slices"
@@ -132,9 +133,7 @@ func certificateSubject(cert *certs.Certificate) trust.Subject {
 func (b *rowBuilder) fetchReports(readReports ReportReader) (*signerReports, error) {
 	var certificates, seals []trust.Subject
 	var authorities []string
-	isRenewal := map[*Row]bool{}
 	for _, r := range b.renewals {
-		isRenewal[r.row] = true
 		seals = slices.AppendSeq(seals, maps.Keys(r.seals))
 		for _, cert := range b.relatedCertificates(r) {
 			certificates = append(certificates, certificateSubject(cert))
@@ -146,10 +145,13 @@ func (b *rowBuilder) fetchReports(readReports ReportReader) (*signerReports, err
 	}
 
 	for _, row := range b.rows {
-		if !isRenewal[row] && b.hasListedKey(row) {
+		if b.hasListedKey(row) {
 			certificates = append(certificates, certificateSubject(row.Certificate))
 		}
 	}
+
+	slices.SortFunc(certificates, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) })
+	certificates = slices.Compact(certificates)
 
 	reports := &signerReports{
 		byCertificate:       map[trust.Subject][]api.SignerReport{},

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"math/big"
+	"path/filepath"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -128,4 +131,23 @@ func (w *renewalWorld) issueTimestamper() ofdtest.Identity {
 		NotBefore:        daysFromNow(-10),
 		NotAfter:         daysFromNow(400),
 	})
+}
+
+// revokeNationally puts a certificate that the root has issued into the national list in memory.
+func (w *renewalWorld) revokeNationally(owner ofdtest.Identity, reason certs.Reason) {
+	crl := must(certs.MakeCRL(certs.CRLTemplate{
+		Number:     big.NewInt(1),
+		ThisUpdate: daysFromNow(-1),
+		NextUpdate: daysFromNow(30),
+		Entries:    []certs.RevokedEntry{{SerialDER: owner.Certificate.SerialDER, RevokedAt: daysFromNow(-1), Reason: reason}},
+	}, w.root.Certificate, w.root.Key))
+
+	c := must(coordinator.Load(filepath.Join(w.province.Dir(), "..", "national")))
+	must(0, c.MarkPublished())
+	must(c.ImportCRL(must(certs.ParseCRL(crl)), now()))
+	w.province.NationalList = must(c.DraftList(now()))
+}
+
+func (w *renewalWorld) removeRoot() {
+	w.province.NationalList.Roots[0] = ofdtest.NewRootCA(w.t, "New root").Certificate
 }

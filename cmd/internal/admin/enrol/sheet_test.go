@@ -3,6 +3,7 @@ package enrol
 import (
 	"bytes"
 	"encoding/csv"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -147,7 +148,11 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 		{"consent", "ja", "column consent"},
 		{"interval", "15", "column interval"},
 		{"interval", "-1m", "column interval"},
+		{"since", "1960-01-01 08:00", "column since"},
+		{"interval", "1.5s", "column interval"},
+		{"positive", "ja", "column positive"},
 		{"name", "????", "column name"},
+		{"name", "#NAME?", "column name"},
 		{"fingerprint", "sm3:00", "fingerprint"},
 		{"certificate", cells[1][len(columns)-1][:256], "column certificate"},
 	} {
@@ -216,4 +221,72 @@ func FuzzReadSheet(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestStatusTermsOfARow(t *testing.T) {
+	header := parseCSV(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
+	for _, test := range []struct{ name, roles, coverage, interval, want string }{
+		{"an issuer", "issuer", "", "", "operator log 900"},
+		{"no role", "", "", "", "operator log 900"},
+		{"a seal maker", "sealMaker", "", "15m", "  0"},
+		{"no coverage", "issuer", "none", "15m", "operator none 0"},
+		{"an interval in seconds", "issuer", "log", "90s", "operator log 90"},
+	} {
+		row := slices.Clone(header[1])
+		cells := map[string]string{"roles": test.roles, "signer": "", "coverage": test.coverage, "interval": test.interval}
+		for column, cell := range cells {
+			row[slices.Index(header[0], column)] = cell
+		}
+
+		rows, _, err := ReadSheet(saveAsCSV([][]string{header[0], row}, ','))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		r := rows[0]
+		if got := fmt.Sprintf("%s %s %d", r.StatusSigner, r.StatusCoverage, r.HeartbeatInterval); got != test.want {
+			t.Errorf("%s: terms = %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+func TestCellsOfARow(t *testing.T) {
+	for _, test := range []struct {
+		column, want string
+		change       func(*Row)
+	}{
+		{"interval", "15m", func(*Row) {}},
+		{"interval", "0", func(r *Row) { r.HeartbeatInterval = 0 }},
+		{"interval", "90s", func(r *Row) { r.HeartbeatInterval = 90 }},
+		{"interval", "", func(r *Row) { r.Renews = fingerprint(r.Certificate) }},
+		{"first-licence", "", func(*Row) {}},
+	} {
+		row := sampleRow(t)
+		test.change(row)
+		cells := parseCSV(t, EncodeSheet([]*Row{row}, i18n.EN))
+		if got := cells[1][slices.Index(cells[0], test.column)]; got != test.want {
+			t.Errorf("column %s = %q, want %q", test.column, got, test.want)
+		}
+	}
+}
+
+func TestDeclinedRowsKeepTheirCertificates(t *testing.T) {
+	row := sampleRow(t)
+	row.HasConsent = false
+	cells := parseCSV(t, EncodeSheet([]*Row{row}, i18n.EN))
+	note := make([]string, len(cells[0]))
+	note[slices.Index(cells[0], "name")] = "ask the bureau"
+
+	// A spreadsheet of release 1.0 has neither of these columns.
+	cells[0][slices.Index(cells[0], "positive")] = "a"
+	cells[0][slices.Index(cells[0], "renews")] = "b"
+
+	rows, declined, err := ReadSheet(saveAsCSV(append(cells, note), ','))
+	if err != nil || len(rows) != 0 || len(declined) != 1 {
+		t.Fatalf("ReadSheet = %d rows, %d declined, %v; want 0, 1, nil", len(rows), len(declined), err)
+	}
+
+	if got, want := declined[0].Certificate.Digest(), row.Certificate.Digest(); got != want {
+		t.Errorf("the declined certificate = %s, want %s", got, want)
+	}
 }

@@ -32,6 +32,9 @@ func TestWhyAFileIsSkipped(t *testing.T) {
 	}
 
 	pdf := pdfSignedWith(ofdtest.Value{})
+	pdfSignedWithSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
+		Value: ofdtest.Value{Signer: ofdtest.NewRSAIdentity(t, "RSA", 2048), DigestAlgorithm: ofdtest.SHA1},
+	}).Data
 	headerLength := bytes.IndexByte(pdf, '\n') + 1
 	copyFields := []string{"加注件制作事由", "办理居住登记", "加注件有效期截止时间", "20991231"}
 	for _, test := range []struct {
@@ -42,6 +45,8 @@ func TestWhyAFileIsSkipped(t *testing.T) {
 		{"licence.ofd", genuine.Zip(t), ""},
 		{"licence.pdf", pdf, ""},
 		{"certificate.CER", w.bureau.Certificate.Raw, ""},
+		{"sha1.pdf", pdfSignedWithSHA1, "not accepted"},
+		{"anonymous.pdf", pdfSignedWith(ofdtest.Value{NoCertificate: true}), "a form that is not accepted"},
 		{"corrupt.cer", []byte("text"), "no readable certificate"},
 		{"key.pem", []byte("-----BEGIN PRIVATE KEY-----"), "contains a private key"},
 		{"seal.PFX", []byte("binary"), "contains a private key"},
@@ -107,6 +112,28 @@ func TestReadSigners(t *testing.T) {
 	signers, reason := enrol.ReadSigners(t.Context(), filepath.Join(w.samples, "missing.ofd"))
 	assertEqual(t, "signers of a missing file", signers, nil)
 	assertContains(t, reason.String(), "cannot be read")
+}
+
+func laterTaxTemplate() certs.Template {
+	return certs.Template{
+		CommonName:       "税务局",
+		OrganizationCode: taxCode,
+		NotBefore:        daysFromNow(-5),
+		NotAfter:         daysFromNow(900),
+	}
+}
+
+// addRevokedRenewalUnderRoot lists the anchor "tax" directly under the root, and adds a renewal of its key
+// that the national list revokes.
+func (w *renewalWorld) addRevokedRenewalUnderRoot(reason certs.Reason) ofdtest.Identity {
+	w.ca = w.root
+	old := w.issue(w.root, "税务局", taxCode)
+	w.listIssuer("tax", taxCode, old)
+
+	signer := w.recertifySameKey(old, laterTaxTemplate())
+	w.revokeNationally(signer, reason)
+	w.addSampleCertificate(signer)
+	return signer
 }
 
 // Each case adds samples, and returns the certificate whose row is examined. That row has exactly the
@@ -233,6 +260,203 @@ func TestProposalForOneCertificate(t *testing.T) {
 			w.addLicence(licence{signer: signer, authority: taxCode})
 			return signer
 		}, []string{"may vouch for it as a single signer"}, false, true},
+		{"a listed signer whose root was removed, without the grant", func(w *renewalWorld) identity {
+			w.removeRoot()
+			w.addSampleSignedBy(w.bureau)
+			return w.bureau
+		}, []string{"cannot be imported: no chain"}, false, false},
+		{"a listed CA whose root was removed, with the grant", func(w *renewalWorld) identity {
+			w.setGrantForSingleSigners(true)
+			w.removeRoot()
+			w.addSampleCertificate(w.ca)
+			return w.ca
+		}, []string{"cannot be imported: no chain"}, false, false},
+		{"a stranger's seal maker without a chain", func(w *renewalWorld) identity {
+			maker := w.issueWithoutChain("新系统", "")
+			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode, maker: maker})
+			return maker
+		}, []string{"cannot be imported: no chain"}, false, false},
+		{"a seal maker that has the issuer's code", func(w *renewalWorld) identity {
+			maker := w.issue(w.ca, "新系统", taxCode)
+			addTaxLicence(w, licence{authority: taxCode, maker: maker})
+			return maker
+		}, nil, true, false},
+		{"a seal maker that has the code of an expiring issuer", func(w *renewalWorld) identity {
+			maker := w.issue(w.ca, "新系统", bureauCode)
+			w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: maker})
+			return maker
+		}, nil, true, false},
+		{"a co-signer that has the code of an expiring issuer", func(w *renewalWorld) identity {
+			second := w.issue(w.ca, "审批专用章", bureauCode)
+			w.addSampleSignedBy(w.bureau, second)
+			return second
+		}, []string{"only co-signed"}, false, false},
+		{"a listed second seal of an expiring issuer", func(w *renewalWorld) identity {
+			second := w.issue(w.ca, "审批专用章", bureauCode)
+			w.listIssuer("second", bureauCode, second)
+			w.addSampleSignedBy(second)
+			return second
+		}, nil, true, false},
+		{"a listed timestamping service", func(w *renewalWorld) identity {
+			stamper := w.issueTimestamper()
+			w.listAnchor(province.AnchorSpec{
+				Certificate: stamper.Certificate,
+				ID:          "stamp",
+				Name:        "时间戳",
+				Authority:   healthCode,
+				AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleTimestamp}, Formats: []string{"OFD"}},
+			})
+			addTaxLicence(w, licence{authority: taxCode, timestamper: &stamper})
+			return stamper
+		}, nil, true, false},
+		{"a listed authority with positive coverage", func(w *renewalWorld) identity {
+			signer := addTaxLicence(w, licence{authority: taxCode})
+			_, rows := w.discover()
+			w.importRows(rows)
+			w.samples = w.t.TempDir()
+			w.addLicence(licence{signer: signer})
+			return signer
+		}, nil, true, true},
+		{"a second seal of an authority without coverage", func(w *renewalWorld) identity {
+			w.changeTerms("bureau", province.AnchorTermsChange{StatusCoverage: list.CoverageNone, DropFormats: []string{"PDF"}})
+			signer := w.issue(w.ca, "审批专用章", bureauCode)
+			w.addLicence(licence{signer: signer, authority: bureauCode})
+			return signer
+		}, nil, true, false},
+		{"a certificate that is listed twice, once for the sample's format", func(w *renewalWorld) identity {
+			w.listIssuer("a-first", bureauCode, w.bureau)
+			w.changeTerms("a-first", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
+			w.listIssuer("z-last", bureauCode, w.bureau)
+			w.changeStatus("z-last", list.Suspended)
+			w.addSampleSignedBy(w.bureau)
+			return w.bureau
+		}, nil, true, false},
+		{"a CA that is listed as an issuer", func(w *renewalWorld) identity {
+			ca := w.issueCA("新CA")
+			w.listAnchor(province.AnchorSpec{
+				Certificate: ca.Certificate,
+				ID:          "tax",
+				Name:        "税务局",
+				Authority:   taxCode,
+				Subjects:    []string{taxCode},
+				AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+			})
+			w.addSampleCertificate(ca)
+			return ca
+		}, nil, true, false},
+		{"a CA's second certificate that is listed", func(w *renewalWorld) identity {
+			ca := w.recertifyCA()
+			w.listAnchor(w.province.TrustList.CAAnchorSpec(ca.Certificate))
+			w.addSampleCertificate(ca)
+			return ca
+		}, nil, true, false},
+		{"a CA's second certificate that is revoked", func(w *renewalWorld) identity {
+			ca := w.recertifyCA()
+			w.revokeNationally(ca, certs.Superseded)
+			w.addSampleCertificate(ca)
+			return ca
+		}, []string{"no sample needs this CA"}, false, false},
+		{"a new CA in use", func(w *renewalWorld) identity {
+			ca := w.issueCA("新CA")
+			w.addSampleCertificate(ca)
+			w.addSampleSignedBy(w.issue(ca, "税务局", taxCode))
+			return ca
+		}, nil, true, false},
+		{"a listed namesake that is not a successor", func(w *renewalWorld) identity {
+			template := w.renewalTemplate()
+			template.NotBefore = daysFromNow(-200)
+			signer := w.ca.Issue(w.t, template)
+			w.listIssuer("finance", bureauCode, signer)
+			w.addSampleSignedBy(signer)
+			return signer
+		}, nil, true, false},
+		{"a withdrawn seal's renewal", func(w *renewalWorld) identity {
+			w.changeStatus("bureau", list.Withdrawn)
+			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
+			w.addSampleCertificate(signer)
+			return signer
+		}, []string{"cannot be renewed; consent lists", "was suspended or withdrawn"}, false, false},
+		{"a renewal that has only co-signed in a different format", func(w *renewalWorld) identity {
+			w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
+			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
+			w.addSampleSignedBy(w.issue(w.ca, "某公司", ""), signer)
+			return signer
+		}, nil, true, false},
+		{"a platform's renewal with a type that only another authority has", func(w *renewalWorld) identity {
+			platform := w.issue(w.ca, "平台", "")
+			w.listIssuer("tax", taxCode, platform)
+			w.listIssuer("health", healthCode, platform)
+			w.changeTerms("health", province.AnchorTermsChange{AddTypes: []string{otherType}})
+			template := certs.Template{CommonName: "平台", NotBefore: daysFromNow(-5), NotAfter: daysFromNow(900)}
+			signer := w.recertifySameKey(platform, template)
+			w.addLicence(licence{signer: signer, authority: taxCode, typeCode: otherType})
+			return signer
+		}, []string{"the samples include " + otherType, "renews 2 anchors"}, false, false},
+		{"a renewal of a certificate that the national list revokes", func(w *renewalWorld) identity {
+			w.ca = w.root
+			old := w.issue(w.root, "税务局", taxCode)
+			w.listIssuer("tax", taxCode, old)
+			w.revokeNationally(old, certs.Superseded)
+			signer := w.recertifySameKey(old, laterTaxTemplate())
+			w.addSampleCertificate(signer)
+			return signer
+		}, []string{"the national list revokes"}, false, false},
+		{"a renewal that the national list reports as stolen", func(w *renewalWorld) identity {
+			return w.addRevokedRenewalUnderRoot(certs.KeyCompromise)
+		}, []string{"revoked as stolen", "cannot be imported as it is"}, false, false},
+		{"a renewal that the national list reports as superseded", func(w *renewalWorld) identity {
+			return w.addRevokedRenewalUnderRoot(certs.Superseded)
+		}, []string{"cannot be imported as it is"}, false, false},
+		{"a stolen renewal of an anchor that is already marked as stolen", func(w *renewalWorld) identity {
+			signer := w.addRevokedRenewalUnderRoot(certs.KeyCompromise)
+			theft := province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: daysFromNow(-1)}
+			must(w.province.TrustList.ChangeAnchorStatus("tax", theft, now()))
+			return signer
+		}, []string{"cannot be renewed", "has been compromised", "was suspended or withdrawn"}, false, false},
+		{"a suspended renewal", func(w *renewalWorld) identity {
+			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
+			w.addSampleCertificate(signer)
+			w.reportCertificate(signer, statuslog.StatusSuspended)
+			w.reports.Certificates[0].Authority = statuslog.CRLAuthority
+			return signer
+		}, []string{"as revoked, suspended or ended"}, false, false},
+		{"a listed certificate that is revoked as stolen", func(w *renewalWorld) identity {
+			w.addSampleSignedBy(w.bureau)
+			w.reportCertificate(w.bureau, statuslog.StatusRevoked)
+			w.reports.Certificates[0].Authority = statuslog.CRLAuthority
+			return w.bureau
+		}, nil, true, false},
+		{"a successor whose predecessor gains a format", func(w *renewalWorld) identity {
+			next := w.listRenewalWithoutPDF(w.renewalTemplate())
+			w.addSampleSignedBy(w.bureau)
+			return next
+		}, []string{"not listed yet: PDF", "as the successor of anchor bureau"}, true, false},
+		{"a successor whose authority has lost a seal", func(w *renewalWorld) identity {
+			next := w.listRenewalWithoutPDF(w.renewalTemplate())
+			w.addSampleSignedBy(w.bureau)
+			w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
+			return next
+		}, []string{"reported a seal as lost", "not listed yet: PDF", "as the successor"}, false, false},
+		{"an unrecorded successor under a different CA key", func(w *renewalWorld) identity {
+			w.ca = w.listNewCA()
+			next := w.listRenewalWithoutPDF(w.renewalTemplate())
+			w.province.TrustList.Draft.AnchorsOf(bureauCode)[1].Reason = ""
+			w.addSampleSignedBy(w.bureau)
+			return next
+		}, []string{"ask the authority whether", "not listed yet: PDF", "as the successor"}, false, false},
+		{"a recorded successor under a different CA key", func(w *renewalWorld) identity {
+			w.ca = w.listNewCA()
+			next := w.listRenewalWithoutPDF(w.renewalTemplate())
+			w.addSampleSignedBy(w.bureau)
+			return next
+		}, []string{"not listed yet: PDF", "as the successor"}, true, false},
+		{"one of two successors", func(w *renewalWorld) identity {
+			next := w.listRenewalWithoutPDF(w.renewalTemplate())
+			other := w.ca.Issue(w.t, w.renewalTemplate())
+			must(w.province.TrustList.RenewAnchor("bureau", other.Certificate.Raw, withoutForce, now()))
+			w.addSampleSignedBy(w.bureau)
+			return next
+		}, []string{"several certificates could renew", "not listed yet: PDF", "as the successor"}, false, false},
 		{"a renewal", func(w *renewalWorld) identity {
 			signer := w.ca.Issue(w.t, w.renewalTemplate())
 			w.addLicence(licence{signer: signer, authority: bureauCode})
@@ -330,4 +554,54 @@ func TestProposalNeedsANationalList(t *testing.T) {
 	w.province.NationalList = nil
 	_, err := new(enrol.Survey).ProposeRows(w.province, enrol.WithoutLog, now())
 	assertEqual(t, "error", err, province.ErrNoNationalList)
+}
+
+// A certificate without a code is surveyed twice if only some of its samples name the authority.
+func TestRepeatedCertificatesGetOneRow(t *testing.T) {
+	w := newRenewalWorld(t, noCodeInCertificate)
+	renewed := w.ca.Issue(t, w.renewalTemplate())
+	w.addLicence(licence{signer: renewed, authority: bureauCode})
+	w.addLicence(licence{signer: renewed})
+	bare := w.issue(w.ca, "税务局", taxCode)
+	w.addSampleCertificate(bare)
+	w.writeSample("copy.cer", bare.Certificate.Raw)
+
+	_, rows := w.discover()
+	assertEqual(t, "rows", namesOf(rows), []string{"税务局", "CA", "示例局", "制章系统"})
+	assertEqual(t, "needs", namesOf(w.rowOf(rows, renewed).Needs), []string{"CA", "制章系统"})
+	assertEqual(t, "samples", w.rowOf(rows, renewed).SampleCount, 2)
+}
+
+func TestUnrelatedSamplesExtendNoSuccessor(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	w.listRenewalWithoutPDF(w.renewalTemplate())
+	w.changeTerms("bureau", province.AnchorTermsChange{AddTypes: []string{otherType}})
+	w.addSampleSignedBy(w.issue(w.ca, "税务局", taxCode))
+
+	_, rows := w.discover()
+	assertEqual(t, "rows", namesOf(rows), []string{"税务局", "CA"})
+}
+
+// Anybody can add a seal to a genuine file, and that must not get the seal's maker proposed.
+func TestSealAddedByAStrangerBringsNoMaker(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	stranger := w.issue(w.ca, "某公司", "")
+	maker := w.issue(w.ca, "新系统", "")
+	seal := ofdtest.Seal{
+		Version:   4,
+		Maker:     maker,
+		Signers:   [][]byte{stranger.Certificate.Raw},
+		CreatedAt: daysFromNow(-1),
+		NotBefore: daysFromNow(-1),
+		NotAfter:  daysFromNow(1),
+	}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: ofdtest.Value{Signer: w.bureau, Time: now()}})
+	file = pdftest.Seal(t, file, pdftest.SignatureSpec{
+		Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: stranger, Seal: seal.Make(t), Time: now()},
+	})
+	w.writeSample("a.pdf", file.Data)
+
+	menu := w.newMenu()
+	assertEqual(t, "menu", namesOf(menu.Entries), []string{"某公司", "新系统"})
+	assertEqual(t, "HasProposal", menu.HasProposal(), false)
 }

@@ -59,7 +59,7 @@ func newAdmittedProvince(t *testing.T, root *certs.Certificate) *province.Provin
 	return p
 }
 
-// A provinceTemplate is a new key directory and its national root. Copying it is much faster than
+// A provinceTemplate is a new province, its coordinator and the national root. Copying it is much faster than
 // founding a federation for every test.
 type provinceTemplate struct {
 	root  ofdtest.Identity
@@ -73,7 +73,7 @@ var sharedTemplate *provinceTemplate
 func copyAdmittedProvince(t *testing.T) (*province.Province, ofdtest.Identity) {
 	if sharedTemplate == nil {
 		sharedTemplate = &provinceTemplate{root: ofdtest.NewRootCA(t, "Root"), files: map[string][]byte{}}
-		dir := os.DirFS(newAdmittedProvince(t, sharedTemplate.root.Certificate).Dir())
+		dir := os.DirFS(filepath.Dir(newAdmittedProvince(t, sharedTemplate.root.Certificate).Dir()))
 		must(0, fs.WalkDir(dir, ".", func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
@@ -96,7 +96,7 @@ func copyAdmittedProvince(t *testing.T) (*province.Province, ofdtest.Identity) {
 		must(0, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 
-	return must(province.Load(dir)), sharedTemplate.root
+	return must(province.Load(filepath.Join(dir, "province"))), sharedTemplate.root
 }
 
 // A world is a province with a folder of samples. Only newWorld gives it a PKI.
