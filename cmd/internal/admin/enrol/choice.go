@@ -90,8 +90,8 @@ func (c *Choice) addPick(pick Pick, rowsByAnchor map[renewalID]*Row) {
 	c.rowsByNumber[row.Number] = first
 }
 
-// addNeededRows adds the CAs and seal makers of a chosen row. A seal maker that is not proposed, such as
-// one without a chain, comes only with a signer that the operator has named.
+// addNeededRows adds the CAs and seal makers of a chosen row. A seal maker comes only with a signer
+// that the operator has named, so the word Proposed brings none that is not proposed itself.
 func (c *Choice) addNeededRows(row *Row, isNamed bool) {
 	for _, needed := range row.Needs {
 		isEntry := needed.Number > 0
@@ -99,7 +99,7 @@ func (c *Choice) addNeededRows(row *Row, isNamed bool) {
 			continue
 		}
 
-		if isNamed || needed.HasConsent || needed.isCA() {
+		if isNamed || needed.isCA() {
 			neededCopy := copyForImport(needed)
 			c.Rows = append(c.Rows, neededCopy)
 			c.rowsByNumber[needed.Number] = neededCopy

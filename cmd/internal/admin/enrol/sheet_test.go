@@ -184,7 +184,9 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 		}
 	}
 
+	tooManyRows := strings.Join(cells[0], ",") + strings.Repeat("\nyes", maxRows+1)
 	for file, wantErr := range map[string]string{
+		tooManyRows:        "a trust list cannot hold",
 		"PK\x03\x04…":      "Save As",
 		"\xd0\xcf\x11\xe0": "Save As",
 		"\x81":             "GB 18030",

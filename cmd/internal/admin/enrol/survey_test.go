@@ -605,3 +605,49 @@ func TestSealAddedByAStrangerBringsNoMaker(t *testing.T) {
 	assertEqual(t, "menu", namesOf(menu.Entries), []string{"某公司", "新系统"})
 	assertEqual(t, "HasProposal", menu.HasProposal(), false)
 }
+
+// The bureau and the tax office share a certificate. A second certificate with its name is listed for the
+// bureau alone, and is proposed for the tax office only if it is the sole successor.
+func TestListedCertificateRenewsTheRestOfAPlatform(t *testing.T) {
+	for name, test := range map[string]struct {
+		startDay                  int
+		isBare, hasRival, wantRow bool
+	}{
+		"a successor":             {startDay: -5, wantRow: true},
+		"a finance seal":          {startDay: -200},
+		"its bare certificate":    {startDay: -200, isBare: true},
+		"one of two certificates": {startDay: -5, hasRival: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newRenewalWorld(t, noCodeInCertificate)
+			w.listIssuer("tax", taxCode, w.bureau)
+			template := w.renewalTemplate()
+			template.NotBefore = daysFromNow(test.startDay)
+			second := w.ca.Issue(t, template)
+			w.listIssuer("second", bureauCode, second)
+			if test.hasRival {
+				template.NotBefore = daysFromNow(-1)
+				w.listIssuer("rival", bureauCode, w.ca.Issue(t, template))
+			}
+
+			if test.isBare {
+				w.addSampleCertificate(second)
+			} else {
+				w.addSampleSignedBy(second)
+			}
+
+			_, rows := w.discover()
+			renewsTax := slices.ContainsFunc(rows, func(row *enrol.Row) bool { return row.Renews == "tax" })
+			assertEqual(t, "has a row that renews the tax office", renewsTax, test.wantRow)
+		})
+	}
+}
+
+func TestStatedAuthorityPrecedesTheIdentifier(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	signer := w.issue(w.ca, "平台", "")
+	w.addLicence(licence{signer: signer, authority: taxCode, extraFields: []string{"证照颁发机构代码", healthCode}})
+
+	_, rows := w.discover()
+	assertEqual(t, "authority", w.rowOf(rows, signer).Authority, healthCode)
+}
