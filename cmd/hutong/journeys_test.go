@@ -178,7 +178,8 @@ func (j *journey) editInExcel(string) {
 	j.saveAsExcel("anchors.csv", rows)
 
 	rolesColumn := slices.Index(rows[0], "roles")
-	issuers := slices.DeleteFunc(slices.Clone(rows[1:]), func(row []string) bool { return row[rolesColumn] != "issuer" })
+	hasOtherRole := func(row []string) bool { return row[rolesColumn] != "issuer" }
+	issuers := slices.DeleteFunc(slices.Clone(rows[1:]), hasOtherRole)
 	j.saveAsExcel("store.csv", append(rows[:1], issuers...))
 }
 

@@ -90,7 +90,8 @@ func withdrawUnneededProposals(rows []*Row) {
 
 	for _, row := range rows {
 		isOrdinaryCA := row.isCA() && !row.renewsCA
-		isSampledMaker := row.IsListed && row.SampleCount > 0 && slices.Equal(row.Roles, []list.Role{list.RoleSealMaker})
+		isMaker := slices.Equal(row.Roles, []list.Role{list.RoleSealMaker})
+		isSampledMaker := isMaker && row.IsListed && row.SampleCount > 0
 		if (isOrdinaryCA || isSampledMaker) && !isNeeded[row] {
 			row.HasConsent = false
 		}

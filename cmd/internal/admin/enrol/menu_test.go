@@ -97,7 +97,8 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			prepare: func(w *renewalWorld) {
 				ca := w.issueCA("新CA")
 				w.addSampleCertificate(ca)
-				w.addLicence(licence{signer: w.issue(ca, "税务局", taxCode), authority: taxCode, maker: w.issue(ca, "新系统", "")})
+				maker := w.issue(ca, "新系统", "")
+				w.addLicence(licence{signer: w.issue(ca, "税务局", taxCode), authority: taxCode, maker: maker})
 			},
 		},
 		{
@@ -105,13 +106,15 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			prepare: func(w *renewalWorld) {
 				ca := w.issueCA("新CA")
 				w.addSampleCertificate(ca)
-				w.addLicence(licence{signer: w.issue(ca, "某公司", ""), authority: taxCode, maker: w.issue(ca, "新系统", "")})
+				maker := w.issue(ca, "新系统", "")
+				w.addLicence(licence{signer: w.issue(ca, "某公司", ""), authority: taxCode, maker: maker})
 			},
 		},
 		{
 			name: "a stranger's file in a new format of the listed seal maker", menu: "某公司 制章系统", first: "某公司 制章系统",
 			prepare: func(w *renewalWorld) {
-				w.changeTerms("maker", province.AnchorTermsChange{AddFormats: []string{"PDF"}, DropFormats: []string{"OFD"}})
+				onlyPDF := province.AnchorTermsChange{AddFormats: []string{"PDF"}, DropFormats: []string{"OFD"}}
+				w.changeTerms("maker", onlyPDF)
 				w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode})
 			},
 		},
@@ -221,7 +224,9 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			if err == nil {
 				choice := choose(menu, "1")
 				assertEqual(t, "enrolled by 1", w.plannedNames(choice), test.first)
-				assertEqual(t, "left out by 1", len(choice.LeftOut()), len(menu.Entries)+len(menu.Routine)-len(choice.Rows))
+
+				wantLeftOut := len(menu.Entries) + len(menu.Routine) - len(choice.Rows)
+				assertEqual(t, "left out by 1", len(choice.LeftOut()), wantLeftOut)
 			}
 		})
 	}

@@ -135,11 +135,12 @@ func (w *renewalWorld) issueTimestamper() ofdtest.Identity {
 
 // revokeNationally puts a certificate that the root has issued into the national list in memory.
 func (w *renewalWorld) revokeNationally(owner ofdtest.Identity, reason certs.Reason) {
+	entry := certs.RevokedEntry{SerialDER: owner.Certificate.SerialDER, RevokedAt: daysFromNow(-1), Reason: reason}
 	crl := must(certs.MakeCRL(certs.CRLTemplate{
 		Number:     big.NewInt(1),
 		ThisUpdate: daysFromNow(-1),
 		NextUpdate: daysFromNow(30),
-		Entries:    []certs.RevokedEntry{{SerialDER: owner.Certificate.SerialDER, RevokedAt: daysFromNow(-1), Reason: reason}},
+		Entries:    []certs.RevokedEntry{entry},
 	}, w.root.Certificate, w.root.Key))
 
 	c := must(coordinator.Load(filepath.Join(w.province.Dir(), "..", "national")))

@@ -235,7 +235,12 @@ func TestStatusTermsOfARow(t *testing.T) {
 		{"an interval in seconds", "issuer", "log", "90s", "operator log 90"},
 	} {
 		row := slices.Clone(header[1])
-		cells := map[string]string{"roles": test.roles, "signer": "", "coverage": test.coverage, "interval": test.interval}
+		cells := map[string]string{
+			"roles":    test.roles,
+			"signer":   "",
+			"coverage": test.coverage,
+			"interval": test.interval,
+		}
 		for column, cell := range cells {
 			row[slices.Index(header[0], column)] = cell
 		}

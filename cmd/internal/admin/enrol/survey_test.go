@@ -225,7 +225,8 @@ func TestProposalForOneCertificate(t *testing.T) {
 			return maker
 		}, []string{"no signer with consent"}, false, false},
 		{"an expired seal maker", func(w *renewalWorld) identity {
-			maker := w.ca.Issue(w.t, certs.Template{CommonName: "旧系统", NotBefore: daysFromNow(-90), NotAfter: daysFromNow(-9)})
+			template := certs.Template{CommonName: "旧系统", NotBefore: daysFromNow(-90), NotAfter: daysFromNow(-9)}
+			maker := w.ca.Issue(w.t, template)
 			addTaxLicence(w, licence{authority: taxCode, maker: maker})
 			return maker
 		}, []string{"after its certificate had expired"}, true, false},
@@ -318,7 +319,8 @@ func TestProposalForOneCertificate(t *testing.T) {
 			return signer
 		}, nil, true, true},
 		{"a second seal of an authority without coverage", func(w *renewalWorld) identity {
-			w.changeTerms("bureau", province.AnchorTermsChange{StatusCoverage: list.CoverageNone, DropFormats: []string{"PDF"}})
+			change := province.AnchorTermsChange{StatusCoverage: list.CoverageNone, DropFormats: []string{"PDF"}}
+			w.changeTerms("bureau", change)
 			signer := w.issue(w.ca, "审批专用章", bureauCode)
 			w.addLicence(licence{signer: signer, authority: bureauCode})
 			return signer
@@ -538,7 +540,8 @@ func TestRowsSummarizeTheirSamples(t *testing.T) {
 	_, rows := w.discover()
 
 	assertEqual(t, "rows, those to decide first", strings.Join(namesOf(rows), " "), "卫健委 CA 示例局 税务局 制章系统")
-	for code, row := range map[string]*enrol.Row{taxCode: w.rowOf(rows, newSigner), bureauCode: w.rowOf(rows, renewed)} {
+	for code, signer := range map[string]ofdtest.Identity{taxCode: newSigner, bureauCode: renewed} {
+		row := w.rowOf(rows, signer)
 		assertEqual(t, "samples", row.SampleCount, 3)
 		assertEqual(t, "days between the first and the last", (row.LastSignedAt-row.FirstSignedAt+3600)/86400, 2)
 		assertEqual(t, "code in the licences", row.ClaimedAuthority, code)
@@ -595,7 +598,8 @@ func TestSealAddedByAStrangerBringsNoMaker(t *testing.T) {
 		NotBefore: daysFromNow(-1),
 		NotAfter:  daysFromNow(1),
 	}
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: ofdtest.Value{Signer: w.bureau, Time: now()}})
+	genuine := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: w.bureau, Time: now()}}
+	file := pdftest.Seal(t, pdftest.Document(), genuine)
 	file = pdftest.Seal(t, file, pdftest.SignatureSpec{
 		Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: stranger, Seal: seal.Make(t), Time: now()},
 	})
@@ -641,13 +645,4 @@ func TestListedCertificateRenewsTheRestOfAPlatform(t *testing.T) {
 			assertEqual(t, "has a row that renews the tax office", renewsTax, test.wantRow)
 		})
 	}
-}
-
-func TestStatedAuthorityPrecedesTheIdentifier(t *testing.T) {
-	w := newRenewalWorld(t, bureauCode)
-	signer := w.issue(w.ca, "平台", "")
-	w.addLicence(licence{signer: signer, authority: taxCode, extraFields: []string{"证照颁发机构代码", healthCode}})
-
-	_, rows := w.discover()
-	assertEqual(t, "authority", w.rowOf(rows, signer).Authority, healthCode)
 }

@@ -261,7 +261,8 @@ func (e *enrolCommand) writeSheet(dir string, paths []string) error {
 	}
 	out.countRows(rows)
 
-	if out.Earlier, err = writeWithBackup(e.sheetFile, enrol.EncodeSheet(rows, cli.Stdout(e.cmd).Language)); err != nil {
+	out.Earlier, err = writeWithBackup(e.sheetFile, enrol.EncodeSheet(rows, cli.Stdout(e.cmd).Language))
+	if err != nil {
 		return err
 	}
 
