@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -86,8 +87,8 @@ func TestEnrolAddsOnlyWhatIsChosenAndSigned(t *testing.T) {
 	}
 
 	// This change makes the first sample fail, so the second signer cannot be enrolled with it.
-	f.mustRun("anchor change --dir sh " + trusttest.AuthorityCode("310000", 2) +
-		" --withdraw --reason 失窃 --compromised-since 2020-01-01T00:00:00Z --last-trusted 0")
+	taxID := strings.ToLower(trusttest.AuthorityCode("310000", 2)) + "-" + tax[:8]
+	f.mustRun("anchor change --dir sh " + taxID + " --add-format OFD --drop-format PDF")
 	f.assertChangesNothing(cli.ExitRefused, "enrol week --dir sh --yes --enrol "+stranger, "Would stop passing")
 	f.assertChangesNothing(cli.ExitRefused, "enrol week --dir sh --draft --enrol "+stranger, "nothing was saved")
 }
