@@ -477,6 +477,8 @@ func TestSignersShareWhatTheyNeed(t *testing.T) {
 	w.addLicence(licence{signer: tax, authority: taxCode})
 	w.addLicence(licence{signer: w.issue(ca, "卫健委", healthCode), authority: healthCode})
 	menu := w.newMenu()
+	assertEqual(t, "the CA is proposed", w.rowOf(menu.Entries, ca).HasConsent, true)
+
 	w.rowOf(menu.Entries, ca).HasConsent = false // as if it had a warning
 
 	assertEqual(t, "enrolled", w.plannedNames(choose(menu, enrol.Proposed)), "税务局 卫健委 新CA")
