@@ -210,8 +210,8 @@ func TestTasksSayWhatTheReaderNeeds(t *testing.T) {
 		{officer.tasks[0].Symptom, "示例公安局"},
 		{translate(officer.tasks[0].Symptom).ZH, "示例公安局的证书"},
 		{refusals.tasks[0].Remedy, "a licence that was turned away"},
-		{refusals.tasks[0].Remedy, "review the spreadsheet"},
-		{translate(refusals.tasks[0].Remedy).ZH, "审核表格"},
+		{refusals.tasks[0].Remedy, "check each signer"},
+		{translate(refusals.tasks[0].Remedy).ZH, "先核对再选择"},
 		{backup.tasks[0].Command, "$(date -I)"},
 	} {
 		if !strings.Contains(test.got, test.want) {
