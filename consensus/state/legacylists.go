@@ -167,10 +167,11 @@ func CountUnconvertedProvinces(r store.Reader) (count int, _ error) {
 //
 // The lists in force are written once more to the Raft log, to Pebble's log and to its tables, and
 // blocks are somewhat larger than a list that is compressed as a whole. Earlier lists share most of
-// those blocks, so converting them frees more space than it takes.
+// those blocks, and add only their manifests and changes. The old form is freed at the end.
 func ConversionSpace(tx *ReadTx) (uint64, error) {
 	const (
 		copies        = 4
+		historyShare  = 20 // a manifest takes about a fiftieth of a legacy list
 		headroomBytes = 64 << 20
 	)
 
@@ -192,7 +193,17 @@ func ConversionSpace(tx *ReadTx) (uint64, error) {
 		return 0, nil
 	}
 
-	return copies*listBytes + headroomBytes, nil
+	db, err := tx.StoreView()
+	if err != nil {
+		return 0, err
+	}
+
+	historyBytes, err := db.FileBytes(store.AllLegacyListsRange())
+	if err != nil {
+		return 0, err
+	}
+
+	return copies*listBytes + historyBytes/historyShare + headroomBytes, nil
 }
 
 // legacyBlockSize is large enough for about 14 anchors. Decompressing a block costs less than

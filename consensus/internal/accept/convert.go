@@ -44,7 +44,7 @@ func (v *Verifier) RunConversion(ctx context.Context, mayPropose func() bool, lo
 		if mayPropose() {
 			err = v.ConvertLegacyLists(ctx, log)
 		} else {
-			err = v.freeLegacyLists(ctx)
+			err = v.freeIfConverted(ctx)
 		}
 
 		pause = conversionRetryInterval
@@ -59,27 +59,34 @@ func (v *Verifier) RunConversion(ctx context.Context, mayPropose func() bool, lo
 	}
 }
 
-// errUnconverted is returned by freeLegacyLists while legacy lists remain.
+// errUnconverted is returned by freeIfConverted while legacy lists remain.
 var errUnconverted = errors.New("some trust lists have not been converted yet")
 
-// freeLegacyLists returns the space of the converted lists to the file system. Pebble would keep it,
-// and put it into every backup, until other writes happen to cause a compaction.
-func (v *Verifier) freeLegacyLists(ctx context.Context) error {
+// freeIfConverted calls freeConvertedLists once the leader has converted all lists.
+func (v *Verifier) freeIfConverted(ctx context.Context) error {
 	tx := v.cfg.Source.ReadTx()
-	defer tx.Close()
-
-	db, err := tx.StoreView()
-	if err != nil {
-		return err
-	}
-
-	remaining, err := state.NextLegacyList(db, nil)
+	remaining, err := state.NextLegacyList(tx.StoreReader(), nil)
+	_ = tx.Close()
 	if err != nil {
 		return err
 	}
 
 	if remaining != nil {
 		return errUnconverted
+	}
+
+	return v.freeConvertedLists(ctx)
+}
+
+// freeConvertedLists returns the space of the converted lists to the file system. Pebble would keep
+// it, and put it into every backup, until other writes happen to cause a compaction.
+func (v *Verifier) freeConvertedLists(ctx context.Context) error {
+	tx := v.cfg.Source.ReadTx()
+	defer tx.Close()
+
+	db, err := tx.StoreView()
+	if err != nil {
+		return err
 	}
 
 	lower, upper := store.AllLegacyListsRange()
@@ -213,6 +220,10 @@ func (c *conversion) logProgress(lastList *state.LegacyList) {
 }
 
 func (c *conversion) finish(ctx context.Context) error {
+	if err := c.freeConvertedLists(ctx); err != nil {
+		return err
+	}
+
 	if c.hasCorruptList {
 		return errCorruptLegacyList
 	}
@@ -221,7 +232,7 @@ func (c *conversion) finish(ctx context.Context) error {
 		c.log.Info("all stored trust lists have been converted", "converted", c.convertedCount)
 	}
 
-	return c.freeLegacyLists(ctx)
+	return nil
 }
 
 // sleep returns the error of ctx if that is done before d has passed.
