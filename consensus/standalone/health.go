@@ -37,7 +37,7 @@ var remediesByExitCode = map[int]string{
 	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it will fetch everything again",
 	replica.ExitStorage:         "check the disk (dmesg, smartctl) and restart the mirror",
 	replica.ExitFileLimit:       "raise the open file limit (LimitNOFILE in the unit, `ulimit -n` elsewhere) and restart the mirror",
-	replica.ExitUpgradeRequired: "install the newer release again, or delete the directory `registry` in the mirror's folder",
+	replica.ExitUpgradeRequired: "install the newer release; to go back instead, delete the directory `registry` in the mirror's folder and run the mirror with this release",
 }
 
 // Health is the condition of a registry.
