@@ -22,6 +22,11 @@ type confirmation struct {
 func (t *pushTarget) addConfirmation(doc *head.Document) {
 	t.waitingSince = time.Time{}
 	t.refusedEpoch = 0
+	t.relay.hasFailed = false
+	if t.relay.confirmedHead == nil || isOlder(t.relay.confirmedHead, doc) {
+		t.relay.confirmedHead = doc
+	}
+
 	confirmations := t.confirmations
 	if n := len(confirmations); n > 0 {
 		if latest := confirmations[n-1]; latest.epoch != doc.Epoch {

@@ -29,6 +29,7 @@ type fetcher struct {
 	nationalListClaims  claimSet // national lists from other chains that have already been investigated
 	listQuotas          provinceTable[listQuota]
 	relayRequests       provinceTable[context.CancelCauseFunc] // cancels the latest request to a relay
+	relayBudgets        provinceTable[relayBudgets]            // by origin
 	isFetchingPinnedLog atomic.Bool
 }
 
