@@ -36,6 +36,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   jar=$work/out/hutong-$version-client.jar
   mv "$work/hutong-client.jar" "$jar"
   cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
+  cp deploy/ansible/update.yml "$work/out/hutong-$version-update.yml" # the workstation is upgraded after the nodes
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
   for platform in ${RELEASE_PLATFORMS:-linux-amd64 linux-arm64 linux-loong64 windows-amd64}; do

@@ -5,6 +5,8 @@
 # later, is installed.
 #
 #   deploy/release/package.sh [DIR]    writes DIR/hutong.deb and DIR/hutong.rpm (default: dist)
+#
+# Tests set RELEASE_VERSION.
 set -euo pipefail
 umask 022
 for tool in git go; do
@@ -23,14 +25,15 @@ cd "$work/source"
 
 arch=$(go env GOHOSTARCH)
 export GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=auto CGO_ENABLED=0 GOOS=linux GOARCH=$arch
-version=$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)
+version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)}
+names=$(go list -m)/node/base/release
 tags=
 [ "$arch" != loong64 ] || tags=purego # see build.sh
 
 echo "1/3 正在编译打包工具 compiling the packaging tool" >&2
 go -C deploy/release build -o "$work/package" .
 echo "2/3 正在编译互通，需要几分钟 compiling Hutong, which takes a few minutes" >&2
-go build -tags="$tags" -ldflags="-s -w -X $(go list -m)/node/base/release.Commit=$commit" -o "$work/" ./cmd/hutong ./cmd/hutong-sdf
+go build -tags="$tags" -ldflags="-s -w -X $names.Version=${version:?} -X $names.Commit=$commit" -o "$work/" ./cmd/hutong ./cmd/hutong-sdf
 echo "3/3 正在打包 packaging" >&2
 jar=
 if javac --release 8 -version >/dev/null 2>&1; then

@@ -72,6 +72,7 @@ func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...str
 		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
 		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},
 		{Source: "deploy/nginx/hutong.conf", Destination: "/usr/share/hutong/nginx.conf"},
+		{Source: "deploy/ansible/update.yml", Destination: "/usr/share/hutong/update.yml"},
 		{Source: "deploy/hutong-verify.conf", Destination: "/usr/share/hutong/hutong-verify.conf"},
 		{Destination: docDir, Type: files.TypeDir},
 		{Source: b.noticesFile(), Destination: noticesPath},

@@ -2,8 +2,12 @@
 # Builds a release of HEAD and tests it (docs/operate/install.md). Needs root on Debian for amd64, and installs debootstrap.
 # Without a Docker engine it says so and tests only the files.
 #
+#   deploy/release/test.sh             everything
+#   deploy/release/test.sh playbook    only the Ansible playbook, with packages from package.sh
+#
 # RELEASE_ROOT names a directory in which to keep the results of debootstrap between runs.
 set -euo pipefail
+[[ $# -eq 0 || $* == playbook ]] || { echo "usage: test.sh [playbook]" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 export HUTONG_LANG=en
@@ -11,6 +15,7 @@ export HUTONG_LANG=en
 . "$here/test/files.sh"
 . "$here/test/packages.sh"
 . "$here/test/passphrases.sh"
+. "$here/test/playbook.sh"
 . "$here/test/province.sh"
 
 # Command output goes to a log, and the last lines are shown after a failure.
@@ -49,9 +54,17 @@ eventually() {
 apt-get update -qq
 command -v debootstrap || apt-get install -y -qq --no-install-recommends debootstrap
 cd "$work"
+if [ $# -gt 0 ]; then
+  make_root
+  build_next_package
+  test_playbook
+  say passed
+  exit
+fi
+
 engine=
 if timeout 15 docker version; then
-  (make_root; touch "$work/root.done") >root.log 2>&1 &
+  (make_root; make_old_root; touch "$work/root.done") >root.log 2>&1 &
   engine=yes
 fi
 test_build
@@ -60,7 +73,7 @@ test_notices
 test_signature
 if [ -z "$engine" ]; then
   test_architectures
-  say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tested ***"
+  say "*** NO DOCKER ENGINE: the image, the packages, the playbook and the first hour were not tested ***"
   exit
 fi
 # Do not wait by process ID: bash forgets the status of a finished job when its ID is reused.
@@ -73,4 +86,5 @@ test_packages
 test_passphrases
 test_architectures
 test_alert
+test_playbook
 say passed

@@ -5,14 +5,20 @@ masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automo
 
 make_root() {
   local root=${RELEASE_ROOT:-$work/root}
+  local packages=systemd,procps,openssl,curl,prometheus,rpm,openssh-server,openssh-client,ansible-core,sudo
   if [ ! -e "$root/root/done" ]; then
-    unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssl,curl,prometheus,rpm bookworm "$root"
+    unshare --mount debootstrap --variant=minbase --include="$packages" bookworm "$root"
     rm -rf "$root"/var/cache/apt "$root"/var/lib/apt/lists "$root"/usr/share/{locale,man} "$root"/usr/bin/promtool
     chroot "$root" systemctl mask "${masked[@]}"
-    chroot "$root" systemctl disable prometheus
+    chroot "$root" systemctl disable prometheus ssh
     touch "$root/root/done"
   fi
   tar -cC "$root" . | docker import - "$project"
+  docker network create --internal "$project"
+}
+
+make_old_root() {
+  local root=${RELEASE_ROOT:-$work/root}
   root=${root%/}-old # systemd 247 and OpenSSL 1.1.1
   if [ ! -e "$root/root/done" ]; then
     unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssl bullseye "$root"
@@ -20,7 +26,6 @@ make_root() {
     touch "$root/root/done"
   fi
   tar -cC "$root" --exclude ./var/cache/apt . | docker import - "$project:old"
-  docker network create --internal "$project"
 }
 
 # boot starts machines. systemd needs a cgroup tree of its own, and mounts for the unit's sandbox.
