@@ -5,7 +5,8 @@ masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automo
 
 make_root() {
   local root=${RELEASE_ROOT:-$work/root}
-  local packages=systemd,procps,openssl,curl,prometheus,rpm,openssh-server,openssh-client,ansible-core,sudo
+  # debootstrap cannot resolve the virtual package through which ansible-core needs python3-cffi-backend.
+  local packages=systemd,procps,openssl,curl,prometheus,rpm,openssh-server,openssh-client,ansible-core,sudo,python3-cffi-backend
   if [ ! -e "$root/root/done" ]; then
     unshare --mount debootstrap --variant=minbase --include="$packages" bookworm "$root"
     rm -rf "$root"/var/cache/apt "$root"/var/lib/apt/lists "$root"/usr/share/{locale,man} "$root"/usr/bin/promtool
