@@ -305,6 +305,24 @@ func TestEquallySlowRelaysAreKept(t *testing.T) {
 	})
 }
 
+func TestRelayWithJitterIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRelayWorld(t)
+		w.start()
+		for range 5 {
+			w.relay.delayAccepting(2 * time.Second)
+			w.relay.serveLogWith(1500*time.Millisecond, func(*wire.LogResponse) {})
+			w.loadBatches(1)
+
+			w.relay.delayAccepting(0)
+			w.relay.serveLogWith(0, func(*wire.LogResponse) {})
+			w.loadBatches(3)
+		}
+
+		w.origin.assertServedLeaves(0)
+	})
+}
+
 // A province that runs 1.2.0 serves every log, but asks the origin first.
 func TestRelayWithOlderProvinces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -102,8 +102,7 @@ func (q *relayQueue) try(ctx context.Context, source relaySource, fetch subtreeF
 
 	elapsed := time.Since(startedAt)
 	q.allowance += time.Duration(totalBytes(subtree.leaves))*time.Second/minRelayBytesPerSecond - elapsed
-	q.withBudget(source.province, func(b *relayBudget) { b.charge(-q.allowance) })
-	q.allowance = max(0, q.allowance)
+	q.withBudget(source.province, func(b *relayBudget) { q.allowance = b.charge(-q.allowance) })
 
 	switch {
 	case refusalCode(err) != "":

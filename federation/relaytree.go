@@ -70,8 +70,18 @@ func (b *relayBudget) renew(now time.Time) {
 // remaining returns how long the relay may be waited for. Zero means that the relay is skipped.
 func (b *relayBudget) remaining() time.Duration { return max(0, maxRelayDelay-b.spent) }
 
-// charge adds a delay. It ignores a negative delay, so a relay cannot save up time.
-func (b *relayBudget) charge(delay time.Duration) { b.spent += max(0, delay) }
+// charge adds the time that a relay took beyond its allowance. A negative delay pays back earlier
+// ones, or the jitter of a long load would disqualify every relay. That does not revive a skipped
+// relay, or raise the budget above maxRelayDelay. charge returns the time that was left over.
+func (b *relayBudget) charge(delay time.Duration) (surplus time.Duration) {
+	if b.remaining() == 0 {
+		return 0
+	}
+
+	balance := b.spent + delay
+	b.spent = max(0, balance)
+	return max(0, -balance)
+}
 
 // exhaust skips the relay for the rest of the load.
 func (b *relayBudget) exhaust() { b.spent = maxRelayDelay }
