@@ -173,6 +173,7 @@ func TestRevocationDoesNotWaitForRelay(t *testing.T) {
 				prepare(w)
 
 				w.relay.delayAccepting(time.Hour)
+				w.relay.serveLogWith(time.Hour, func(*wire.LogResponse) {})
 				w.appendRevocation()
 				advanceClock(time.Second)
 				for _, code := range treeProvinces[2:] {
@@ -273,6 +274,47 @@ func TestWrongLeavesOfRelayAreFetchedElsewhere(t *testing.T) {
 			t.Errorf("the child does not blame the relay")
 		}
 	})
+}
+
+// Number 4 is late with the first batch, because it waits for its hung parent. It must not be lost
+// as a relay for that.
+func TestChildOfHungRelayKeepsRelaying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRelayWorld(t)
+		w.start()
+		w.relay.delayAccepting(time.Hour)
+		w.relay.serveLogWith(time.Hour, func(*wire.LogResponse) {})
+		w.loadBatches(2)
+
+		child := w.at[treeProvinces[4]]
+		child.reg.mu.Lock()
+		child.reg.servedLeafCount = 0
+		child.reg.mu.Unlock()
+
+		w.loadBatches(4)
+		child.assertServedLeaves(4)
+	})
+}
+
+func TestSlowRelayIsSkippedOnASlowNetwork(t *testing.T) {
+	loadTime := func(relayDelay time.Duration) (waited time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newRelayWorld(t)
+			w.start()
+			for _, c := range w.at {
+				c.delayAccepting(2500 * time.Millisecond)
+			}
+
+			w.relay.delayAccepting(relayDelay)
+			waited = w.loadBatches(12)
+		})
+
+		return waited
+	}
+
+	if got := loadTime(9*time.Second) - loadTime(2500*time.Millisecond); got > 10*time.Second {
+		t.Errorf("the relay delayed the load by %v of fake time, want at most 10s", got)
+	}
 }
 
 func TestSkippedRelayServesTheNextLoad(t *testing.T) {

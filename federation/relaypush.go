@@ -151,20 +151,30 @@ func (p *pusher) endPush(t *pushTarget, doc *head.Document) {
 
 	now := time.Now()
 	relay := &t.relay
-	if !relay.awaitedSince.IsZero() {
-		allowance := max(minPushAllowance, 2*p.typicalBulkDuration(t, now))
-		relay.budget.charge(min(now.Sub(relay.awaitedSince), maxRelayDelay) - allowance)
+	relay.hasFailed = relay.confirmedHead == nil || isOlder(relay.confirmedHead, doc)
+	hasConfirmedBulk := relay.isBulkPush && !relay.hasFailed
+	if hasConfirmedBulk {
+		relay.lastBulkDuration = now.Sub(relay.pushStartedAt)
 	}
 
-	relay.hasFailed = relay.confirmedHead == nil || isOlder(relay.confirmedHead, doc)
-	if relay.isBulkPush && !relay.hasFailed {
-		relay.lastBulkDuration = now.Sub(relay.pushStartedAt)
+	switch {
+	case !relay.awaitedSince.IsZero():
+		relay.budget.charge(now.Sub(relay.awaitedSince) - p.pushAllowance(t, now))
+	case hasConfirmedBulk:
+		// A relay may have been late only because it was waiting for its own parent.
+		relay.budget.reinstate(p.pushAllowance(t, now) - relay.lastBulkDuration)
 	}
 
 	relay.pushStartedAt = time.Time{}
 	relay.awaitedSince = time.Time{}
 	relay.isBulkPush = false
 	t.notifyChange()
+}
+
+// pushAllowance returns how long the target may take to confirm a head without being charged. The
+// caller holds mu.
+func (p *pusher) pushAllowance(t *pushTarget, now time.Time) time.Duration {
+	return max(minPushAllowance, 2*p.typicalBulkDuration(t, now))
 }
 
 // typicalBulkDuration returns the median time that the targets other than excluded need to confirm

@@ -83,5 +83,13 @@ func (b *relayBudget) charge(delay time.Duration) (surplus time.Duration) {
 	return max(0, -balance)
 }
 
-// exhaust skips the relay for the rest of the load.
+// reinstate credits a skipped relay with time that it has been seen to save. The relay can then
+// cause no more delay than it would have been allowed anyway.
+func (b *relayBudget) reinstate(saved time.Duration) {
+	if b.remaining() == 0 && saved > 0 {
+		b.spent = max(0, maxRelayDelay-saved)
+	}
+}
+
+// exhaust skips the relay for the rest of the load, or until it is reinstated.
 func (b *relayBudget) exhaust() { b.spent = maxRelayDelay }
