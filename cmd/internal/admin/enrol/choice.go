@@ -99,6 +99,10 @@ func (c *Choice) addNeededRows(row *Row, isNamed bool) {
 			continue
 		}
 
+		if !needed.ChainsToRoot && !c.menu.BringsMakersWithoutChain {
+			continue // anybody can make such a certificate
+		}
+
 		if isNamed || needed.isCA() {
 			neededCopy := copyForImport(needed)
 			c.Rows = append(c.Rows, neededCopy)

@@ -30,6 +30,9 @@ type Menu struct {
 	// Entries has the rows that need an answer. A row's Number is its position, counted from 1, and
 	// HasConsent means that the row is proposed.
 	Entries []*Row
+	// BringsMakersWithoutChain lets a named signer bring a seal maker that has no chain. It is for a
+	// pilot, which may have no roots at all. Otherwise such a maker must be named itself.
+	BringsMakersWithoutChain bool
 
 	settledRows   []*Row // the rows that are not entries
 	allowsNoChain bool
@@ -79,7 +82,7 @@ func NewMenu(draft *province.Draft, rows []*Row, allowsNoChain bool) *Menu {
 }
 
 // withdrawUnneededProposals keeps a stranger's sample from getting its CA, or a new format of its
-// seal maker, proposed.
+// seal maker, proposed. Nothing is proposed for a single signer either.
 func withdrawUnneededProposals(rows []*Row) {
 	isNeeded := map[*Row]bool{}
 	for _, row := range rows {
@@ -93,6 +96,10 @@ func withdrawUnneededProposals(rows []*Row) {
 		isMaker := slices.Equal(row.Roles, []list.Role{list.RoleSealMaker})
 		isSampledMaker := isMaker && row.IsListed && row.SampleCount > 0
 		if (isOrdinaryCA || isSampledMaker) && !isNeeded[row] {
+			row.HasConsent = false
+		}
+
+		if row.IsSingleSigner() {
 			row.HasConsent = false
 		}
 	}

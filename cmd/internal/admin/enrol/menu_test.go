@@ -166,6 +166,11 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			w.listSingleSigner(signer)
 			w.addSampleSignedBy(signer)
 		}},
+		{name: "a single signer's new format", menu: "专利局", first: "专利局", prepare: func(w *renewalWorld) {
+			signer := w.issueWithoutChain("专利局", taxCode)
+			w.listSingleSigner(signer)
+			w.addLicence(licence{signer: signer, authority: taxCode})
+		}},
 		{name: "a single signer after the grant has ended", menu: "专利局", prepare: func(w *renewalWorld) {
 			signer := w.issueWithoutChain("专利局", taxCode)
 			w.listSingleSigner(signer)
@@ -193,7 +198,7 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			},
 		},
 		{
-			name: "a seal maker without a chain, with the grant", menu: "税务局 新系统", proposed: "税务局", first: "税务局 新系统",
+			name: "a seal maker without a chain, with the grant", menu: "税务局 新系统", proposed: "税务局", first: "税务局",
 			prepare: func(w *renewalWorld) {
 				w.setGrantForSingleSigners(true)
 				maker := w.issueWithoutChain("新系统", "")

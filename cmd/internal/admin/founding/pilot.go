@@ -168,7 +168,9 @@ func (p *Pilot) NewMenu(survey *enrol.Survey) (*enrol.Menu, error) {
 	rows = slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 })
 
 	const allowsNoChain = true // see Admit
-	return enrol.NewMenu(&p.province.TrustList.Draft, rows, allowsNoChain), nil
+	menu := enrol.NewMenu(&p.province.TrustList.Draft, rows, allowsNoChain)
+	menu.BringsMakersWithoutChain = true
+	return menu, nil
 }
 
 // DescribeRootCapacity says how many more signers without a chain the national list can hold.

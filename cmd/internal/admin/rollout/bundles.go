@@ -145,8 +145,8 @@ func (r *Report) recordNeededBundles(c *BundleComparison, p *province.Province) 
 		r.AddPending("the newest bundle is not running on %s; apply the secrets.json that `hutong province publish` writes, and restart the StatefulSet",
 			joinNames(c.NotInstalled))
 	default:
-		r.AddPending("the newest bundle is not running on %s; run the playbook update.yml, or run `hutong node install BUNDLE` and restart the node, one machine at a time",
-			joinNames(c.NotInstalled))
+		r.AddPending("the newest bundle is not running on %s; run `ansible-playbook -i inventory /usr/share/hutong/update.yml -K -e bundles=. --limit %s` in the key directory, or run `hutong node install BUNDLE` and restart the node, one machine at a time",
+			joinNames(c.NotInstalled), strings.Join(c.NotInstalled, ","))
 	}
 
 	if len(c.Stale) > 0 {

@@ -44,7 +44,7 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 			prepare: rotateAndForgetThirdNode,
 			want: want{
 				outcome:    stepRemains,
-				text:       "is not running on node-3; run the playbook",
+				text:       "is not running on node-3; run `ansible-playbook",
 				absentText: "wrote",
 			},
 		},
@@ -154,7 +154,7 @@ func TestOperatorKeyIsPublishedBeforeItsBundleIsInstalled(t *testing.T) {
 		w.mustPublish()
 		w.rotate(province.OperatorKey)
 		w.assert(w.publish(Options{KeyFile: w.listKey(1)}), want{outcome: stepRemains, text: "do not install it until"})
-		w.assert(w.publish(Options{KeyFile: w.listKey(2)}), want{outcome: stepRemains, text: "run the playbook"})
+		w.assert(w.publish(Options{KeyFile: w.listKey(2)}), want{outcome: stepRemains, text: "run `ansible-playbook"})
 	})
 }
 

@@ -52,6 +52,7 @@ func (r *run) publishToFile() error {
 	publication.SentListDigests = r.province.TrustList.SentListDigests()
 	publication.IsPartial = len(r.Problems) > 0
 	r.RecordBundles(r.Display, r.province, nil)
+	r.Display.Printf("This machine cannot ask the nodes which bundles they run. If you have written new bundles, remember to install them.\n")
 	return r.writePublication(publication)
 }
 

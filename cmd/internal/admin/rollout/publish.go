@@ -20,7 +20,8 @@ type Options struct {
 
 	// BeforeSigningList, if set, is called once the signer has confirmed a trust list, and may add to the
 	// draft of the settings. The list is then published before the settings instead of after them, so that
-	// a signer who declines it has signed nothing.
+	// a signer who declines it has signed nothing. The caller must have shown what it will add: if the
+	// settings have no other changes, the signer is not asked again.
 	BeforeSigningList func() error
 
 	OutFile      string // write the signed documents to this file instead of sending them
@@ -45,6 +46,8 @@ type run struct {
 	nodes             *Nodes             // nil with OutFile
 	listInForce       *list.Document     // on the nodes when the run began
 	hadNonRenewalWork bool
+	// areSettingsConfirmed is set if all changes to the settings come from BeforeSigningList.
+	areSettingsConfirmed bool
 }
 
 // Publish signs what has changed in the draft of p, or else a renewal of the trust list, and sends

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -496,6 +497,35 @@ func TestPublishWaitsForNewKeys(t *testing.T) {
 			want: want{outcome: couldNotRun, text: "the operator key is new", absentText: "encryption key is new"},
 		},
 	})
+}
+
+// The tokens of new authorities are confirmed together with their anchors, so that the signer cannot
+// put only one of them in force. Any other change to the settings needs its own confirmation.
+func TestAdditionsToTheSettingsAreConfirmedWithTheList(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare       func(*world)
+		wantQuestions int
+	}{
+		"only the new tokens": {(*world).changeTrustList, 1},
+		"an earlier account":  {changeBoth, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInWorld(t, func(w *world) {
+				w.mustPublish()
+				test.prepare(w)
+				addToken := func() error {
+					w.addAccount("connector")
+					return nil
+				}
+
+				w.assert(w.publish(Options{BeforeSigningList: addToken}),
+					want{outcome: inForce, trustList: 2, settings: 2})
+				if got := strings.Count(w.shown.String(), "Sign this?"); got != test.wantQuestions {
+					t.Errorf("questions = %d, want %d", got, test.wantQuestions)
+				}
+			})
+		})
+	}
 }
 
 func TestTwoOfficersSignInTheKeyDirectory(t *testing.T) {

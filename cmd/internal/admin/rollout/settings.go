@@ -89,8 +89,10 @@ func (r *run) publishSettings() error {
 			return err
 		}
 
-		if err := r.Signer.Confirm(); err != nil {
-			return signingDeclinedError{err}
+		if !r.areSettingsConfirmed || nodesDiverged {
+			if err := r.Signer.Confirm(); err != nil {
+				return signingDeclinedError{err}
+			}
 		}
 
 		lastSettings, err = r.province.SignSettings(draftSettings, overwrittenNumber, protector, now())
@@ -109,6 +111,18 @@ func (r *run) publishSettings() error {
 	}
 
 	return lockoutErr
+}
+
+// areSettingsUnchanged reports whether the draft of the settings is known to equal the last signed
+// settings. publishSettings reports any error.
+func (r *run) areSettingsUnchanged() bool {
+	lastSettings, err := r.province.LastSettings()
+	if err != nil {
+		return false
+	}
+
+	draftSettings, err := r.province.DraftSettings()
+	return err == nil && len(province.SettingsChanges(lastSettings, draftSettings, false)) == 0
 }
 
 // SettingsBehindError returns the refusal for a result of Nodes.NodeWithNewerSettings.

@@ -71,9 +71,12 @@ func (r *run) publishTrustList() error {
 	}
 
 	if r.BeforeSigningList != nil {
+		hadNoChanges := r.areSettingsUnchanged()
 		if err := r.BeforeSigningList(); err != nil {
 			return err
 		}
+
+		r.areSettingsConfirmed = hadNoChanges
 	}
 
 	stopWait := r.Display.ShowWait(phrase.New("signing trust list %d", nextList.Number))

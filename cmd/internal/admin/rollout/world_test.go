@@ -393,6 +393,7 @@ func (w *world) Protector() (keyfile.Protector, error) {
 }
 
 func (w *world) Confirm() error {
+	w.Printf("Sign this?\n")
 	if w.declines {
 		return errors.New("the officer said no")
 	}

@@ -146,6 +146,12 @@ func newAccessAddCommand() *cobra.Command {
 			}
 		}
 
+		if principal.Authority != "" && len(p.TrustList.Draft.AnchorsOf(principal.Authority)) == 0 {
+			cli.PrintHangingIndent(cli.Stderr(c), 0,
+				"warning: the draft has no anchor of the authority %s, so this account cannot report any status until `hutong province enrol` has listed one",
+				principal.Authority)
+		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			if out.Token != "" {
 				w.Printf("%s\n", out.Token)

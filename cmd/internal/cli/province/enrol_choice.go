@@ -36,6 +36,7 @@ func (e *enrolCommand) proposeRows(paths []string) (*enrol.Survey, []*enrol.Row,
 	w.Printf("files read: %d; licences with a valid signature: %d\n", survey.FileCount, survey.LicenceCount)
 	for _, s := range survey.SkipGroups {
 		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
+		e.out.SkippedFiles = append(e.out.SkippedFiles, s.Paths...)
 		for _, path := range s.Paths[1:] {
 			w.Printf("    %q\n", path)
 		}

@@ -45,7 +45,7 @@ var stepsAfterRotation = map[province.KeyKind]phrase.Text{
 	province.SecretKey:     phrase.New("Installing the bundles invalidates all console sessions, holders' codes and download links."),
 	province.ConfigKey:     phrase.New("Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file."),
 	peerKind:               phrase.New("Run `hutong province publish`; the trust list then includes both peers. Once the other provinces have that list, run `hutong province key drop NODE`."),
-	certificateKind:        phrase.New("The nodes load new certificates without a restart."),
+	certificateKind:        phrase.New("Install the bundles, one machine at a time."),
 }
 
 const validKindsText = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"

@@ -124,8 +124,10 @@ func (d *Dialog) addIdentity(t *cli.Table, row *enrol.Row) {
 	switch {
 	case !row.IsIssuer():
 		t.AddField("  role", describeRole(row.Roles[0]))
-	case row.Authority != "":
+	case row.Authority != "" && (row.IsListed || row.IsCodeInCertificate()):
 		t.AddField("  credit code", row.Authority)
+	case row.Authority != "":
+		t.AddField("  credit code", phrase.New("%s, which the certificate does not state", row.Authority))
 	case row.HasOpenAuthority():
 		t.AddField("  credit code", phrase.New("not stated; you will need it to enrol this signer"))
 	}
@@ -146,6 +148,8 @@ func describeChange(row *enrol.Row) phrase.Text {
 		return phrase.New("changes anchor %s", row.ID)
 	case row.Renews == "":
 		return phrase.New("adds a new anchor")
+	case !row.HasConsent:
+		return phrase.New("resembles %s, whose terms it would get", row.Renews)
 	case row.KeepsKey():
 		return phrase.New("renews %s with the same key", row.Renews)
 	}
@@ -182,6 +186,8 @@ func (d *Dialog) addChain(t *cli.Table, row *enrol.Row) {
 
 func (d *Dialog) describeChain(row *enrol.Row) phrase.Text {
 	switch {
+	case row.IsSingleSigner() && row.ChainsToRoot:
+		return phrase.New("NO CHAIN to a root; it is listed as a single signer")
 	case row.ChainsToRoot && d.IsPilot:
 		return phrase.New("leads to a root that you specified")
 	case row.ChainsToRoot:
@@ -208,6 +214,9 @@ func (d *Dialog) addAdvice(t *cli.Table, row *enrol.Row) {
 	case !row.HasConsent:
 	case row.HasOpenAuthority():
 		t.AddField("  proposed", phrase.New("a CA has certified it as this state organ"))
+	case row.IsIssuer() && !row.IsListed && !row.IsCodeInCertificate():
+		t.AddField("  proposed",
+			phrase.New("only its name and CA link it to the listed seal, so confirm the fingerprint with the authority"))
 	default:
 		t.AddField("  proposed", phrase.New("no check has found a reason against it"))
 	}
