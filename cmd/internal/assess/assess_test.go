@@ -224,6 +224,7 @@ func TestReportListsTheItems(t *testing.T) {
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 	declared := strings.Fields(
 		`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
+		consensus/state/liststore cmd/internal/admin/remedy
 		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect
 		node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile
 		node/security/access/openid federation/files
