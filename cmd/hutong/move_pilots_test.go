@@ -41,6 +41,27 @@ func nodeFlags(n int) string {
 }
 
 func startLivePilot(t testing.TB, program, code string) *livePilot {
+	p := installLivePilot(t, program, code)
+	p.startNode(1)
+	p.publish()
+	return p
+}
+
+// startUpgradedPilot lets oldProgram found the pilot's cluster, which can therefore go back to it.
+func startUpgradedPilot(t testing.TB, oldProgram, program, code string) *livePilot {
+	p := installLivePilot(t, program, code)
+	p.program = oldProgram
+	p.startNode(1)
+	p.program = program
+	p.publish()
+
+	endProcess(p.nodes[1], syscall.SIGTERM)
+	p.startNode(1)
+	p.publish()
+	return p
+}
+
+func installLivePilot(t testing.TB, program, code string) *livePilot {
 	p := &livePilot{TB: t, program: program, dir: t.TempDir(), nodes: map[int]*exec.Cmd{}}
 	p.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Province: code, AuthorityCount: 2})
 	p.bureau = p.pki.Authorities[0]
@@ -55,8 +76,6 @@ func startLivePilot(t testing.TB, program, code string) *livePilot {
 	p.dir = filepath.Join(p.dir, "pilot")
 	p.writeFile("../passphrase", p.run("province pack --show-passphrase"))
 	p.run("node install node-1.tar" + nodeFlags(1))
-	p.startNode(1)
-	p.publish()
 	return p
 }
 

@@ -39,7 +39,7 @@ func TestMoveUnderLoad(t *testing.T) {
 	program := buildCandidate(t)
 	oldProgram := buildOld(t)
 	shanghai := startLivePilot(t, program, "310000")
-	zhejiang := startLivePilot(t, program, "330000")
+	zhejiang := startUpgradedPilot(t, oldProgram, program, "330000")
 	authorities := zhejiang.pki.Authorities
 	waitForBoth := func(licence verdict.Request, want verdict.Result) {
 		t.Helper()
