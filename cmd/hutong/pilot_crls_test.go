@@ -79,7 +79,6 @@ func (p *pilotTest) configureProxy(settings string) {
 		"…the password is missing…\n")
 
 	p.writeFile("workstation", config.CRLProxySecretFile, asOnWindows(proxyPassword+"\n"))
-	p.stopJob(p.person("machine 1")) // the stage starts the node again after installing the bundle
 }
 
 // checkCRLsThroughProxy checks that an error page keeps the last good CRL, and that the CA's

@@ -88,7 +88,7 @@ func TestPilotPage(t *testing.T) {
 	// and `node install` does not stop the service.
 	const moveInstall = "hutong node install node-1.tar # machine J\n"
 	page = strings.ReplaceAll(page, moveInstall, "systemctl stop hutong # machine J\n"+moveInstall)
-	page = strings.ReplaceAll(page, " # exit code", " # workstation; exit code")
+	page = strings.ReplaceAll(page, " # exit code 2\n", " # workstation; exit code 2\nsystemctl stop hutong # machine 1\n")
 	p.play("workstation", strings.ReplaceAll(page, "node-1.tar\n", "node-1.tar # machine 1\n"))
 }
 
