@@ -122,7 +122,8 @@ func (q *relayQueue) try(ctx context.Context, source relaySource, fetch subtreeF
 // skipForLoad stops asking a relay for the rest of the origin's load.
 func (q *relayQueue) skipForLoad(relay trust.Province, cause error) {
 	q.withBudget(relay, (*relayBudget).exhaust)
-	q.fetcher.log.Info("skipping a relay that serves leaves badly", "province", q.origin, "relay", relay, "error", cause)
+	q.fetcher.log.Info("skipping a relay that serves leaves badly",
+		"province", q.origin, "relay", relay, "error", cause)
 }
 
 // relayBudgets holds the budget of each relay of one origin.

@@ -177,7 +177,7 @@ func TestWhatEachAnswerEnrols(t *testing.T) {
 			w.addSampleSignedBy(signer)
 			w.setGrantForSingleSigners(false)
 		}},
-		{name: "a single signer's renewal that keeps its key", menu: "示例局", first: "示例局", prepare: func(w *renewalWorld) {
+		{name: "a single signer's same-key renewal", menu: "示例局", first: "示例局", prepare: func(w *renewalWorld) {
 			w.ca = ofdtest.NewRootCA(w.t, "Private CA")
 			w.certifiedCode = taxCode
 			signer := w.issue(w.ca, "示例局", taxCode)

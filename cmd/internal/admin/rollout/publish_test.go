@@ -582,8 +582,11 @@ func TestRestoreTrustList(t *testing.T) {
 	}{
 		"the key directory is up to date":           {prepare: func(*world) {}},
 		"it is up to date, and the nodes are empty": {prepare: loseData},
-		"it is an old copy":                         {prepare: func(w *world) { w.useKeyDir("copy") }, wantRestored: true},
-		"it was rebuilt":                            {prepare: rebuild, wantRestored: true},
+		"it is an old copy": {
+			prepare:      func(w *world) { w.useKeyDir("copy") },
+			wantRestored: true,
+		},
+		"it was rebuilt": {prepare: rebuild, wantRestored: true},
 		"it was rebuilt, and its own empty nodes are asked": {
 			prepare: func(w *world) {
 				rebuild(w)
