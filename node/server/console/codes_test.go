@@ -71,7 +71,7 @@ func releasePhotos(t *testing.T, replacement *atomic.Pointer[string]) func(*conf
 // A live code goes to its home province only after the clerk has signed in, and the page keeps no trace.
 func TestAProvincesOwnCode(t *testing.T) {
 	const (
-		photoShown = `document.querySelector(".shown img")?.naturalWidth === 358`
+		photoShown = `document.querySelector(".shown img")?.naturalWidth === 240`
 		noPhoto    = `!document.querySelector(".shown img")`
 	)
 

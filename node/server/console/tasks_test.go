@@ -63,7 +63,7 @@ func TestOperateTasks(t *testing.T) {
 	code := f.Provinces["310000"].Authorities[0].Code
 	officerToken := browsertest.AddToken(t, n, "li", code)
 	refreshUntilShown(p, "tasks", "1 个机关的证照因登记不全而核验受阻")
-	p.WaitForText(`[data-kind="seals"][data-level="notice"]`, "hutong province anchor import")
+	p.WaitForText(`[data-kind="seals"][data-level="notice"]`, "hutong province enrol")
 	p.WaitFor(`!document.querySelector(".state .status-icon.ok")`)
 
 	p.Eval(`document.querySelector('[data-kind="seals"] a').click()`, nil)
