@@ -99,12 +99,12 @@ func TestNodeRules(t *testing.T) {
 			"warning subject-keys",
 		},
 
-		"the own cluster has no list": {withProvince(func(p *api.ProvinceState) {
+		"the local cluster has no list": {withProvince(func(p *api.ProvinceState) {
 			p.Local = true
 			p.TrustList = 0
 		}), "problem trust-list"},
 		"another province has no list": {withProvince(func(p *api.ProvinceState) { p.TrustList = 0 }), ""},
-		"the own province has withdrawn": {withProvince(func(p *api.ProvinceState) {
+		"the local province has withdrawn": {withProvince(func(p *api.ProvinceState) {
 			p.Local = true
 			p.Status = "withdrawn"
 		}), ""},
@@ -208,8 +208,8 @@ func TestAuthorityRules(t *testing.T) {
 		"an objection is waiting":         {withObjections(1, testNow+day, nil), "warning objections"},
 		"an objection is overdue":         {withObjections(1, testNow-1, nil), "problem objections"},
 		"the objections cannot be read":   {withObjections(0, 0, errors.New("no leader")), "warning unknown"},
-		"the own seal expires tomorrow":   {withExpiry(testNow + day), "problem seals"},
-		"the own seal expired a year ago": {withExpiry(testNow - 365*day), "routine seals"},
+		"a local seal expires tomorrow":   {withExpiry(testNow + day), "problem seals"},
+		"a local seal expired a year ago": {withExpiry(testNow - 365*day), "routine seals"},
 		"refusals this week": {
 			withRefusals(api.RefusalCount{Unresolved: true, Last7Days: 1}), "warning refusals",
 		},
