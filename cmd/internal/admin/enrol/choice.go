@@ -112,14 +112,14 @@ func (c *Choice) addNeededRows(row *Row, isNamed bool) {
 	}
 }
 
-// ForcePicks sets Force for the rows that the answer chose itself, but not for those that come with them.
+// ForcePicks sets Force for the rows that the operator picked, but not for those that come with them.
 func (c *Choice) ForcePicks() {
 	for row := range c.isPicked {
 		row.Force = true
 	}
 }
 
-// CheckPicks returns the Err of each row that the answer chose itself. Any other row with an Err is only
+// CheckPicks returns the Err of each row that the operator picked. Any other row with an Err is only
 // left out, because the operator has no way to remove it from the answer.
 func (c *Choice) CheckPicks() error {
 	var errs []error
@@ -177,8 +177,9 @@ func (c *Choice) isOfNewAuthority(row *Row) bool {
 	return row.HasOpenAuthority() && c.menu.ListedName(row.Authority) == ""
 }
 
-// MarkManual removes the heartbeat interval and positive coverage from the new authorities whose signers
-// names has, as for Menu.Find. It changes nothing if a name matches no chosen signer of a new authority.
+// MarkManual removes the heartbeat interval and positive coverage from the new authorities of the named
+// signers. Each name is resolved by Menu.Find. If one matches entries but no chosen signer of a
+// new authority, MarkManual returns an error and changes nothing.
 func (c *Choice) MarkManual(names []string) error {
 	isManual := map[string]bool{} // by credit code
 	for _, name := range names {
