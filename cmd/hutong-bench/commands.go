@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -126,42 +125,6 @@ minutes.`,
 		}
 
 		return bench.MeasureHostile(ctx, binary, printProgress)
-	})
-}
-
-func newCompareCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "compare --with PROGRAM",
-		Short: "Ratios of this build's results to those of another program, with their spread",
-		Long: `Runs benchmarks alternately with this program and another, and prints the median, lowest and
-highest ratio of each figure. PROGRAM is another hutong-bench, or etcd. With etcd, only the
-writes of the registry benchmark are run.`,
-		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
-	}
-	opts := bench.CompareOptions{Progress: printProgress}
-	c.Flags().StringVar(&opts.OtherProgram, "with", "", "the program to compare with")
-	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
-	c.Flags().StringArrayVar(&opts.Benchmarks, "bench",
-		[]string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
-		"a benchmark with its flags; may be repeated")
-	_ = c.MarkFlagRequired("with") // the flag exists
-	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
-		for _, line := range opts.Benchmarks { // Validate all benchmarks up front, because each runs for minutes.
-			command, flags, err := newRootCommand().Find(strings.Fields(line))
-			if err != nil {
-				return nil, fmt.Errorf("--bench %q: %w", line, err)
-			}
-
-			if err := command.ParseFlags(flags); err != nil {
-				return nil, fmt.Errorf("--bench %q: %w", line, err)
-			}
-		}
-
-		if opts.ThisProgram, err = os.Executable(); err != nil {
-			return nil, fmt.Errorf("finding this program: %w", err)
-		}
-
-		return bench.Compare(ctx, opts)
 	})
 }
 

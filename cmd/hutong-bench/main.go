@@ -70,7 +70,6 @@ func newRootCommand() *cobra.Command {
 		newRecordsCommand(),
 		newSyncCommand(),
 		newAgeCommand(),
-		newCompareCommand(),
 		newSoakCommand(),
 		newNodeCommand(),
 		newSoakNodeCommand(),
