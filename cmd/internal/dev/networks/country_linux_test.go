@@ -1,6 +1,6 @@
 //go:build release
 
-package netlab
+package networks
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	settings "github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -65,7 +66,7 @@ func newCountry(t *testing.T) *country {
 	for _, p := range provinces {
 		var ips []string
 		for _, host := range p.hosts {
-			ips = append(ips, IP(host))
+			ips = append(ips, netlab.IP(host))
 		}
 
 		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s",
@@ -96,7 +97,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	token := c.run("province access add police --out - --dir %s --authority %s", code, uscc)
 	for i, host := range hosts {
 		file := c.installBundle(code, i+1)
-		url := fmt.Sprintf("http://%s:8100", IP(host))
+		url := fmt.Sprintf("http://%s:8100", netlab.IP(host))
 		nodes = append(nodes, &machine{
 			Node:         c.startNode(host, file),
 			host:         host,
@@ -130,9 +131,9 @@ func (c *country) startMirrors() {
 	for i := range mirrors {
 		name := filepath.Join(c.dir, fmt.Sprint("mirror-", i))
 		host := clientHost + 1 + i
-		m := &machine{host: host, url: "http://" + IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
+		m := &machine{host: host, url: "http://" + netlab.IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
 		args := []string{
-			"node", "run", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201",
+			"node", "run", "--national", pin, "--dir", name, "--listen", netlab.IP(host) + ":8201",
 			"--region", m.region,
 		}
 		switch {

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -1,6 +1,6 @@
 //go:build release
 
-package netlab
+package networks
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -54,13 +55,13 @@ func TestSixteenMirrors(t *testing.T) {
 
 	d.runPhase("the nearest mirrors swallow all packets", func() {
 		for _, near := range []*machine{m[0], m[3], m[6]} {
-			c.lab.SetBothDirections(clientHost, near.host, Link{Cut: true})
+			c.lab.SetBothDirections(clientHost, near.host, netlab.Link{Cut: true})
 		}
 
 		d.revokeNext()
 	})
 
-	c.lab.SetAllLinks(Link{})
+	c.lab.SetAllLinks(netlab.Link{})
 	d.waitForAllToCatchUp()
 
 	last := m[9]

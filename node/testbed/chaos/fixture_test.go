@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/consensus"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -1,6 +1,6 @@
 //go:build integration || release
 
-package netlab
+package networks
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -25,7 +26,7 @@ const waitTimeout = 2 * time.Minute
 // A testBed runs hutong's commands and nodes on the hosts of a lab, all in one directory.
 type testBed struct {
 	t      *testing.T
-	lab    *Lab
+	lab    *netlab.Lab
 	dir    string
 	binary string
 	token  string // passed to commands if set
@@ -33,8 +34,8 @@ type testBed struct {
 
 func newTestBed(t *testing.T, hosts int) *testBed {
 	t.Helper()
-	lab, err := New(hosts)
-	if errors.Is(err, ErrUnavailable) {
+	lab, err := netlab.New(hosts)
+	if errors.Is(err, netlab.ErrUnavailable) {
 		tier.SkipOrFail(t, "root on Linux: "+err.Error())
 	}
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 )
 
 // disruptNetwork degrades or cuts links for a while. The fault counts only if it affected a packet.

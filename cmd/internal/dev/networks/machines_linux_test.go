@@ -1,6 +1,6 @@
 //go:build integration
 
-package netlab
+package networks
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 )
 
 // A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so
@@ -29,7 +30,7 @@ func newMachines(t *testing.T, n int) *machines {
 }
 
 // nodeURL returns the API address of the node on a machine.
-func nodeURL(machine int) string { return fmt.Sprintf("http://%s:8100", IP(machine)) }
+func nodeURL(machine int) string { return fmt.Sprintf("http://%s:8100", netlab.IP(machine)) }
 
 // retryOnHost repeats a command until it succeeds.
 func (h *machines) retryOnHost(machine int, args ...string) string {
@@ -58,7 +59,7 @@ func (h *machines) createProvince() {
 	h.runOnHost(1, "national", "init", "--dir", "national", "netlab")
 	h.runOnHost(
 		1, "province", "init", "--dir", "sh", "310000", "--plain-http",
-		"--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","),
+		"--host", strings.Join([]string{netlab.IP(1), netlab.IP(2), netlab.IP(3)}, ","),
 	)
 	h.runOnHost(1, "national", "admit", "--dir", "national", "sh/request.json")
 	for _, key := range []string{"1", "2"} {
@@ -180,7 +181,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	for _, i := range []int{5, 6} {
 		h.runOnHost(
 			i, "backup", "restore", "--config", configFile(i), "--no-other-province", "--force",
-			"--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup",
+			"--members", "310000-5="+netlab.IP(5)+":7100,310000-6="+netlab.IP(6)+":7100", "sh.backup",
 		)
 		h.startOnOwnHost(i)
 	}
@@ -196,7 +197,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 // addNode creates and installs node i for machine i. It joins the cluster if that runs.
 func (h *machines) addNode(i int) {
 	h.t.Helper()
-	h.runProvinceCommand("node", "add", IP(i))
+	h.runProvinceCommand("node", "add", netlab.IP(i))
 	h.installBundle("sh", i)
 }
 

@@ -1,6 +1,6 @@
 //go:build release
 
-package netlab
+package networks
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/netlab"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
@@ -94,7 +95,7 @@ func (s *site) summary() (string, error) {
 // A federation is the sites with the lab between them.
 type federation struct {
 	t     *testing.T
-	lab   *Lab
+	lab   *netlab.Lab
 	sites []*site
 }
 
@@ -182,32 +183,32 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.pushEventEverywhere()
 	f.waitForConvergence("on a good network")
 
-	f.lab.SetBothDirections(1, 2, Link{Cut: true})
+	f.lab.SetBothDirections(1, 2, netlab.Link{Cut: true})
 	a.pushEvent()
 	b.pushEvent()
 	f.waitFor("A and B, cut from each other, have each other's events", func() bool {
 		return f.hasEventsOf(a, b) && f.hasEventsOf(b, a)
 	})
 
-	f.lab.SetBothDirections(1, 2, Link{})
+	f.lab.SetBothDirections(1, 2, netlab.Link{})
 	f.waitForConvergence("after the cut between A and B")
 
-	f.lab.SetAllLinks(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
+	f.lab.SetAllLinks(netlab.Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
 	f.pushEventEverywhere()
 	f.waitForConvergence("with 200 ms round trip and 5 % of packets lost")
 
-	f.lab.SetAllLinks(Link{})
+	f.lab.SetAllLinks(netlab.Link{})
 	for i := 2; i <= len(f.sites); i++ {
-		f.lab.SetLink(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
+		f.lab.SetLink(1, i, netlab.Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
 	}
 
-	f.lab.SetLink(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
+	f.lab.SetLink(2, 4, netlab.Link{Cut: true}) // B cannot send to D, D can send to B
 	f.pushEventEverywhere()
 	f.waitForConvergence("with one-sided links")
 
-	f.lab.SetAllLinks(Link{})
+	f.lab.SetAllLinks(netlab.Link{})
 	for i := 1; i <= 3; i++ {
-		f.lab.SetBothDirections(i, 4, Link{Cut: true})
+		f.lab.SetBothDirections(i, 4, netlab.Link{Cut: true})
 	}
 
 	f.pushEventEverywhere()
@@ -219,7 +220,7 @@ func TestFederationOnBadNetworks(t *testing.T) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
 
-	f.lab.SetAllLinks(Link{})
+	f.lab.SetAllLinks(netlab.Link{})
 	f.waitForConvergence("after D came back")
 }
 
