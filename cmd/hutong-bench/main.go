@@ -70,9 +70,7 @@ func newRootCommand() *cobra.Command {
 		newRecordsCommand(),
 		newSyncCommand(),
 		newAgeCommand(),
-		newSoakCommand(),
 		newNodeCommand(),
-		newSoakNodeCommand(),
 		newIssuerCommand(),
 	)
 	return c

@@ -7,7 +7,9 @@
 //	nodetest          whole clusters, by default in fake time on the network of memnet
 //	pkitest, servers  certificates made by OpenSSL; real LDAP, SQL and web servers
 //	browsertest       the console in a real browser
+//	netlab            real processes on slow, lossy or cut links, and on small disks
 //
 // Package scenarios contains the tests of complete nodes. Package model is the reference model; its
-// test compares real nodes with the model after random histories.
+// test compares real nodes with the model after random histories. Package chaos injects faults into
+// a cluster of real processes, and package benchmarks measures whole nodes.
 package testbed

@@ -12,13 +12,13 @@ import (
 
 // A Report is the result of a run in which every verdict was right and nothing expired.
 type Report struct {
-	Provinces int              `json:"provinces"`
-	Days      int              `json:"days"`
-	Seconds   int              `json:"seconds"`  // real time
-	Verdicts  map[string]int   `json:"verdicts"` // by result
-	Done      map[string]int   `json:"done"`
-	DaysLeft  map[string]int   `json:"daysLeft"` // the nearest that each kind of item came to its expiry
-	Growth    []ResourceGrowth `json:"growth"`
+	Provinces int
+	Days      int
+	Seconds   int            // real time
+	Verdicts  map[string]int // by result
+	Done      map[string]int
+	DaysLeft  map[string]int // the nearest that each kind of item came to its expiry
+	Growth    []ResourceGrowth
 
 	mu      sync.Mutex // guards Verdicts and Done during the run
 	samples [4][][]int // by quarter, sample and gauge
@@ -26,10 +26,10 @@ type Report struct {
 
 // A ResourceGrowth is the use of one resource by a node that never restarted.
 type ResourceGrowth struct {
-	Name     string `json:"name"`
-	Quarters []int  `json:"quarters"`         // the median of each quarter of the run
-	Allowed  int    `json:"allowed,omitzero"` // from the second quarter to the fourth
-	Limit    int    `json:"limit,omitzero"`   // for each quarter; it replaces Allowed
+	Name     string
+	Quarters []int // the median of each quarter of the run
+	Allowed  int   // from the second quarter to the fourth
+	Limit    int   // for each quarter; it replaces Allowed
 }
 
 func newReport(opts Options) *Report {

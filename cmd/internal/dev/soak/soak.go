@@ -1,7 +1,8 @@
 // Package soak finds problems that appear only with time: an expiry that nobody was warned of, or
 // memory and disk that grow without bound. It runs a federation of real processes under load and
 // advances their clocks day by day, with faults, upgrades and renewals on the way. It checks every
-// verdict, every warning and the nodes' use of resources. docs/evidence/faults.md has the results.
+// verdict, every warning and the nodes' use of resources. TestSoak runs it, and
+// docs/evidence/faults.md has the results.
 package soak
 
 import (
@@ -17,7 +18,7 @@ import (
 
 // Options configure a run.
 type Options struct {
-	// Binary is a program whose soak-node command calls Serve.
+	// Binary is a program that calls Serve if its first argument is NodeCommand.
 	Binary string
 	// Dir receives keys, data, logs and profiles.
 	Dir string
@@ -36,14 +37,19 @@ type Options struct {
 }
 
 func (o Options) validate() error {
-	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 ||
-		o.VerifyRate > 10_000 {
-		return fmt.Errorf("option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
-			o.Provinces, o.Days, o.VerifyRate)
-	}
-
-	if o.EventsPerDay < 0 || o.EventsPerDay > 4000 {
-		return fmt.Errorf("--events is %d, must be between 0 and 4000", o.EventsPerDay)
+	for _, option := range []struct {
+		name            string
+		value, min, max int
+	}{
+		{"provinces", o.Provinces, 3, len(provinceCodes)},
+		{"days", o.Days, 40, 700},
+		{"verifications per second", o.VerifyRate, 1, 10_000},
+		{"events per day", o.EventsPerDay, 0, 4000},
+	} {
+		if option.value < option.min || option.value > option.max {
+			return fmt.Errorf("the number of %s is %d, must be between %d and %d",
+				option.name, option.value, option.min, option.max)
+		}
 	}
 
 	return nil

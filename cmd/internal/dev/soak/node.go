@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -43,25 +44,36 @@ func (c simulatedClock) now() time.Time {
 	return time.Now().Add(-time.Duration(info.Size()) * day)
 }
 
-// Serve runs a node on the simulated clock until ctx is done. Unless isOldBuild is set, the node
-// claims to read the next version of the signed formats. It serves its profiles at profilerAddress.
-func Serve(ctx context.Context, configFile, profilerAddress string, isOldBuild bool) error {
-	cfg, err := config.Load(configFile)
+// NodeCommand is the first argument of each child process of Run.
+const NodeCommand = "soak-node"
+
+// Serve runs a node on the simulated clock until ctx is done. args are the arguments that follow
+// NodeCommand.
+func Serve(ctx context.Context, args []string) error {
+	flags := flag.NewFlagSet(NodeCommand, flag.ContinueOnError)
+	configFile := flags.String("config", "", "the node's configuration (YAML)")
+	profilerAddress := flags.String("profiles", "", "address at which to serve profiles")
+	isOldBuild := flags.Bool("old", false, "do not claim to read the next version of the signed formats")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+
+	cfg, err := config.Load(*configFile)
 	if err != nil {
 		return err
 	}
 
-	if !isOldBuild {
+	if !*isOldBuild {
 		cfg.MaxFormatVersion = nextFormat
 	}
 
 	// configFile is PROVINCE/machines/NODE/node.yaml
-	clock, err := openClock(filepath.Join(filepath.Dir(configFile), "../../.."))
+	clock, err := openClock(filepath.Join(filepath.Dir(*configFile), "../../.."))
 	if err != nil {
 		return err
 	}
 
-	listener, err := net.Listen("tcp", profilerAddress)
+	listener, err := net.Listen("tcp", *profilerAddress)
 	if err != nil {
 		return err
 	}
@@ -96,7 +108,7 @@ type server struct {
 
 func (s *server) start() error {
 	s.Args = []string{
-		"soak-node",
+		NodeCommand,
 		"--config",
 		s.ConfigFile,
 		"--profiles",
