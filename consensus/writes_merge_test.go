@@ -10,7 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -27,11 +30,23 @@ func signWriterBatch(writer int, number uint64) []byte {
 	return consensustest.Must(b.Sign(consensustest.Key(writerKeyName(writer))))
 }
 
+// slowLogStore is a Raft log whose writes take a millisecond. In a synctest bubble, time advances
+// only when every goroutine is blocked, so all concurrent writers are queued before the first entry
+// is committed, however they are scheduled.
+type slowLogStore struct{ replica.LogStore }
+
+func (l slowLogStore) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(time.Millisecond)
+	return l.LogStore.StoreLogs(entries)
+}
+
+func withSlowLog(cfg *Config) { cfg.LogStore = slowLogStore{cfg.LogStore} }
+
 // Concurrent batches share entries. Each has its own receipt, a rejected one does not affect the
 // others, and a repeated one gets its old receipt.
 func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, defaultConfig)
+		c := startCluster(t, 3, withSlowLog)
 		c.publishInitialLists()
 		m := c.leader()
 		p := c.world.Provinces[local]
@@ -99,8 +114,10 @@ func TestBatchesAreMerged(t *testing.T) {
 			t.Fatalf("number of distinct positions = %d, want %d", len(positions), len(receipts))
 		}
 
-		if len(entries) > writerCount/2 {
-			t.Errorf("%d batches went into %d entries, want them gathered", len(receipts), len(entries))
+		// Two entries start at once, and a third takes the rest. Each rejected batch splits its entry.
+		const maxEntries = 3 + writerCount/8
+		if len(entries) > maxEntries {
+			t.Errorf("%d batches went into %d entries, want at most %d", len(receipts), len(entries), maxEntries)
 		}
 
 		again, err := m.AppendBatch(t.Context(), sent[0])
@@ -114,10 +131,34 @@ func TestBatchesAreMerged(t *testing.T) {
 	})
 }
 
-// Concurrent events of one authority are signed together. A rejected one does not affect the others.
+// Events that arrive while a batch of their authority is in flight are signed together.
 func TestOperatorEventsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, defaultConfig)
+		c := startCluster(t, 3, withSlowLog)
+		c.publishInitialLists()
+		m := c.leader()
+
+		var group sync.WaitGroup
+		for i := range writerCount {
+			group.Go(func() {
+				events := []statuslog.Event{consensustest.Revocation(fmt.Sprint("operated ", i))}
+				if _, err := m.AppendEvents(t.Context(), consensustest.Labour, events); err != nil {
+					t.Errorf("AppendEvents(%d) = %v", i, err)
+				}
+			})
+		}
+
+		group.Wait()
+		if got := m.View().Provinces[local].Log.Size; got > 2 {
+			t.Errorf("%d events went into %d batches, want at most 2", writerCount, got)
+		}
+	})
+}
+
+// A rejected event does not affect the events that were to share its batch.
+func TestRejectedOperatorEventIsIsolated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, withSlowLog)
 		c.publishInitialLists()
 		m := c.leader()
 		var mu sync.Mutex
