@@ -204,11 +204,13 @@ func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error
 		return err
 	}
 
+	if err := keydir.WriteCertificate(filepath.Join(dir, rootCertFile), der); err != nil {
+		return err
+	}
+
+	// The draft is written last, because it marks the directory as complete.
 	draft.Roots = [][]byte{der}
-	return errors.Join(
-		keydir.WriteCertificate(filepath.Join(dir, rootCertFile), der),
-		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last, because it marks the directory as complete
-	)
+	return keydir.WriteJSON(filepath.Join(dir, draftFile), draft)
 }
 
 // KeyFile returns the path of the i-th key of the national list, counted from 0.

@@ -455,3 +455,27 @@ func TestSignRefuses(t *testing.T) {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}
 }
+
+// A directory without its root certificate must not count as complete, or Create could not be retried.
+func TestCreateCanBeRetriedAfterRootCertificateFails(t *testing.T) {
+	_, dir := newCoordinator(t)
+	certPath := filepath.Join(dir, "root.pem")
+	if err := errors.Join(os.Remove(filepath.Join(dir, "draft.json")), os.Remove(certPath)); err != nil {
+		t.Fatal(err)
+	}
+
+	trusttest.Must(0, os.Mkdir(certPath, 0o700)) // a file cannot replace a directory
+	opts := coordinator.Options{OperatorName: "国家政务服务平台"}
+	if _, err := coordinator.Create(dir, protector, opts, now); err == nil {
+		t.Fatal("Create() without writing the root certificate = nil, want an error")
+	}
+
+	trusttest.Must(0, os.Remove(certPath))
+	if _, err := coordinator.Create(dir, protector, opts, now); err != nil {
+		t.Fatalf("Create() again = %v", err)
+	}
+
+	if !keydir.Exists(certPath) {
+		t.Errorf("%s is missing after Create()", certPath)
+	}
+}

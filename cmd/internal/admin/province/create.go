@@ -107,12 +107,18 @@ func (p *Province) prepareKeyDir() error {
 		}
 	}
 
-	err := keydir.WriteFile(p.path(pendingStateFile), nil)
-	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
-		err = errors.Join(err, os.MkdirAll(p.path(sub), 0o700))
+	// Without the marker, the next attempt would refuse to replace the subdirectories.
+	if err := keydir.WriteFile(p.path(pendingStateFile), nil); err != nil {
+		return err
 	}
 
-	return err
+	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
+		if err := os.MkdirAll(p.path(sub), 0o700); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // Validate returns the error that Create would return for the code, the addresses or the authority.
@@ -249,9 +255,12 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 		p.createOperatorProfile(protector),
 		keydir.WriteFile(p.path(SettingsFile), initialSettings(p.Nodes[0].ID, opts.AllowedRanges)),
 		keydir.WriteJSON(p.path(draftFile), p.initialDraft()),
-		keydir.WriteJSON(p.path(pendingStateFile), &p.State),
 	)
 	if err != nil {
+		return err
+	}
+
+	if err := keydir.WriteJSON(p.path(pendingStateFile), &p.State); err != nil {
 		return err
 	}
 
