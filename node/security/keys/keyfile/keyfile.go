@@ -119,7 +119,7 @@ func readAndDecrypt[K any](path string, protector Protector, decrypt func(data [
 }
 
 // WriteNew stores data in a new private file (mode 0600) and syncs it. It refuses to replace a
-// file.
+// file. If writing fails, it removes the incomplete file, which would block the next attempt.
 func WriteNew(path string, data []byte) error {
 	f, err := osfile.Create(path)
 	if err != nil {
@@ -127,7 +127,11 @@ func WriteNew(path string, data []byte) error {
 	}
 
 	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return fmt.Errorf("writing key file %s: %w", path, errors.Join(err, os.Remove(path)))
+	}
+
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("writing key file %s: %w", path, err)
 	}
 
