@@ -85,9 +85,10 @@ func Restore(cfg Config, r io.Reader) (err error) {
 
 	// A crash that happened before the restore must still be reported as a gap.
 	defer func() {
-		closeErr := errors.Join(store.Sync(), store.Close(store.WasClosedCleanly()))
+		syncErr := store.Sync()
+		closeErr := store.Close(store.WasClosedCleanly() && syncErr == nil)
 		if err == nil {
-			err = closeErr
+			err = errors.Join(syncErr, closeErr)
 		}
 	}()
 

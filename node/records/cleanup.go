@@ -50,6 +50,8 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 		func(s gapCountKey, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.KindGap) },
 	)
 	m.mu.Unlock()
+
+	// Every step runs even if another has failed, so that one unreadable row cannot fill the disk.
 	err := errors.Join(
 		m.store.ExpireCorruptCopy(m.retentionStart(row.KindVerdict)),
 		m.removeExpired(ctx),
@@ -141,6 +143,11 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 		victim, totalBytes := pickEvictionVictim(stats, kind)
 		if totalBytes <= m.cfg.MaxBytes {
 			return nil
+		}
+
+		// An interrupted cleanup may have left expired rows, and must not report an eviction for them.
+		if err := ctx.Err(); err != nil {
+			return err
 		}
 
 		verifier, _, _ := strings.Cut(victim.Sender, "/")

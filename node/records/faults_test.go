@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -237,6 +238,73 @@ func TestCorruptStore(t *testing.T) {
 				t.Errorf("the corrupt store after %v: %v, want it there: %t", c.at.Sub(now), err, c.wantExists)
 			}
 		}
+	})
+}
+
+// If a corrupt store cannot be moved aside, it stays closed, and the next start moves it.
+func TestCorruptStoreThatCannotBeMoved(t *testing.T) {
+	fs := vfs.NewMem()
+	openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs }).close()
+	marker := trusttest.Must(fs.Create("records/DAMAGED", vfs.WriteCategoryUnspecified))
+	trusttest.Must(0, marker.Close())
+
+	immovable := errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpRename && op.Path == "records" {
+			return errorfs.ErrInjected
+		}
+
+		return nil
+	}))
+
+	failed := openManager(t, shanghai, func(cfg *Config) { cfg.FS = immovable })
+	if err := failed.store.Err(); !errors.Is(err, errorfs.ErrInjected) {
+		t.Errorf("Err() of a store that was not moved = %v, want %v", err, errorfs.ErrInjected)
+	}
+
+	failed.close()
+	if err := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs }).store.Err(); err != nil {
+		t.Errorf("Err() after the next start = %v", err)
+	}
+}
+
+// A store whose restored records did not reach the disk is not marked as complete.
+func TestRestoreThatCannotSyncLeavesAGap(t *testing.T) {
+	fs := vfs.NewMem()
+	m := openManager(t, shanghai, func(cfg *Config) { cfg.FS = fs })
+	m.close()
+
+	cfg := m.cfg
+	cfg.FS = errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
+			return errorfs.ErrInjected
+		}
+
+		return nil
+	}))
+
+	if err := Restore(cfg, strings.NewReader("")); err == nil {
+		t.Fatal("Restore() on a disk that cannot sync = nil, want an error")
+	}
+
+	if _, err := fs.Stat("records/CLEAN"); err == nil {
+		t.Error("the store is marked as complete after a failed restore")
+	}
+}
+
+// A node that stops during a cleanup evicts nothing, so it must not report a gap.
+func TestInterruptedCleanupReportsNoEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, shanghai, defaultConfig)
+		m.mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()))
+		m.cfg.MaxBytes = 1
+
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := m.Cleanup(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatalf("Cleanup(canceled) = %v, want %v", err, context.Canceled)
+		}
+
+		assertNoGap(t, m.mustFind(subjectA), zhejiang, currentTime())
 	})
 }
 

@@ -106,6 +106,7 @@ func (m *Manager) pruneQueues() error {
 		return err
 	}
 
+	// The readable batches are dropped even after an error, so that the queue stays within its limit.
 	batchCountdown := 0
 	err = errors.Join(err, m.store.ScanBatches(largestQueue, func(local.Batch) bool {
 		batchCountdown++

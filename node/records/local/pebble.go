@@ -52,13 +52,7 @@ type database struct {
 func openDatabase(fileStorage cryptfs.Database, dir string, log *slog.Logger) *database {
 	fs := fileStorage.BaseFS
 	d := &database{fs: fs, encryptedFS: fileStorage.FS(), dir: dir, log: log}
-	err := errors.Join(fs.MkdirAll(dir, 0o700), d.checkSpace(), fileStorage.CheckKeys(dir))
-	if _, markerErr := fs.Stat(fs.PathJoin(dir, corruptMarkerFile)); err == nil && markerErr == nil {
-		err = errStoreFailed
-	} else if err == nil {
-		err = d.open()
-	}
-
+	err := d.checkAndOpen(fileStorage)
 	if err != nil && !isSystemError(err) && !cryptfs.IsKeyMismatch(err) {
 		if d.db != nil { // Pebble hit the corruption right after opening
 			_ = d.db.Close()
@@ -68,7 +62,7 @@ func openDatabase(fileStorage cryptfs.Database, dir string, log *slog.Logger) *d
 		log.Error("the record store is corrupt; moving it aside and starting a new one",
 			"moved_to", fs.PathBase(corruptDir), "error", err)
 		d.fatalErr.Store(nil)
-		err = errors.Join(fs.RemoveAll(corruptDir), fs.Rename(dir, corruptDir), fs.MkdirAll(dir, 0o700), d.open())
+		err = d.replaceWithEmpty(corruptDir)
 	}
 
 	if err != nil {
@@ -77,6 +71,45 @@ func openDatabase(fileStorage cryptfs.Database, dir string, log *slog.Logger) *d
 	}
 
 	return d
+}
+
+// checkAndOpen opens the database unless the disk is full, the storage keys do not match, or an
+// earlier run has found it corrupt.
+func (d *database) checkAndOpen(fileStorage cryptfs.Database) error {
+	if err := d.fs.MkdirAll(d.dir, 0o700); err != nil {
+		return err
+	}
+
+	if err := d.checkSpace(); err != nil {
+		return err
+	}
+
+	if err := fileStorage.CheckKeys(d.dir); err != nil {
+		return err
+	}
+
+	if _, err := d.fs.Stat(d.fs.PathJoin(d.dir, corruptMarkerFile)); err == nil {
+		return errStoreFailed
+	}
+
+	return d.open()
+}
+
+// replaceWithEmpty moves the closed database to corruptDir, and opens a new one in its place.
+func (d *database) replaceWithEmpty(corruptDir string) error {
+	if err := d.fs.RemoveAll(corruptDir); err != nil {
+		return err
+	}
+
+	if err := d.fs.Rename(d.dir, corruptDir); err != nil {
+		return err
+	}
+
+	if err := d.fs.MkdirAll(d.dir, 0o700); err != nil {
+		return err
+	}
+
+	return d.open()
 }
 
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A
