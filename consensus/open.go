@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -19,7 +18,11 @@ import (
 // cluster from then on, but the leader's duties require Run. The error wraps ErrWrongDir if the
 // directory belongs to another node.
 func Open(cfg Config) (*Registry, error) {
-	if err := errors.Join(cfg.CheckAndSetDefaults(), cfg.CheckNetwork()); err != nil {
+	if err := cfg.CheckAndSetDefaults(); err != nil {
+		return nil, err
+	}
+
+	if err := cfg.CheckNetwork(); err != nil {
 		return nil, err
 	}
 

@@ -98,7 +98,12 @@ func recordClusterVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) 
 		return err
 	}
 
-	return errors.Join(dir.RaiseClusterVersion(version), state.CheckClusterVersion(version, cfg.NewestClusterVersion()))
+	// The version is recorded even if this build is too old, so that it refuses the directory from now on.
+	if err := dir.RaiseClusterVersion(version); err != nil {
+		return err
+	}
+
+	return state.CheckClusterVersion(version, cfg.NewestClusterVersion())
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a

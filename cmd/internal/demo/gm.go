@@ -92,15 +92,24 @@ func (g *gmSetup) runCommand(ctx context.Context, env []string, args ...string) 
 // enableTLCPAndSignedConfig enables TLCP and signed configurations. It replaces the operator's
 // token with a TLCP certificate.
 func (g *gmSetup) enableTLCPAndSignedConfig(m *member) error {
-	_, tokenErr := access.RemovePrincipals(m.AccessFilePath(), "operator")
-	err := errors.Join(
-		tokenErr,
-		os.Remove(m.keyDirPath(profile.FileName)),
-		m.SetTLCP(province.ConnectionKinds(), nil, m.provinceKeys.protector, time.Now()),
-		m.SetSignedConfiguration(true),
-	)
+	if _, err := access.RemovePrincipals(m.AccessFilePath(), "operator"); err != nil {
+		return err
+	}
+
+	if err := os.Remove(m.keyDirPath(profile.FileName)); err != nil {
+		return err
+	}
+
+	if err := m.SetTLCP(province.ConnectionKinds(), nil, m.provinceKeys.protector, time.Now()); err != nil {
+		return err
+	}
+
+	if err := m.SetSignedConfiguration(true); err != nil {
+		return err
+	}
+
 	// A handshake sends the certificates in the clear, so they name posts rather than people.
-	err = errors.Join(err, m.issueTLCPPair(counterPairFile, "counter"), m.issueTLCPPair(operatorPairFile, "operator"))
+	err := errors.Join(m.issueTLCPPair(counterPairFile, "counter"), m.issueTLCPPair(operatorPairFile, "operator"))
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,11 @@ func Open(cfg Config) (*Log, error) {
 		cfg.syncFile = (*os.File).Sync
 	}
 
-	if err := errors.Join(os.MkdirAll(cfg.Dir, 0o700), atomicfile.SyncDir(filepath.Dir(cfg.Dir))); err != nil {
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, err
+	}
+
+	if err := atomicfile.SyncDir(filepath.Dir(cfg.Dir)); err != nil {
 		return nil, err
 	}
 

@@ -231,7 +231,11 @@ func (v *Verifier) storeSerials(serials []fileSerial) error {
 	}
 
 	text, err := strictjson.Marshal(serialState{v.KeyID(), serials})
-	if err := errors.Join(err, os.MkdirAll(filepath.Dir(v.cfg.SerialsFile), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := os.MkdirAll(filepath.Dir(v.cfg.SerialsFile), 0o700); err != nil {
 		return err
 	}
 

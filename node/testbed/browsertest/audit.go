@@ -2,7 +2,6 @@ package browsertest
 
 import (
 	_ "embed"
-	"errors"
 	"os"
 	"path/filepath"
 
@@ -91,11 +90,11 @@ func (p *Page) saveScreenshot(name string, size Size) {
 	p.t.Helper()
 	var png []byte
 	p.Run(p.window.screenshot(size, &png))
-	err := errors.Join(
-		os.MkdirAll(*screenshotDir, 0o755),
-		os.WriteFile(filepath.Join(*screenshotDir, name), png, 0o644),
-	)
-	if err != nil {
+	if err := os.MkdirAll(*screenshotDir, 0o755); err != nil {
+		p.t.Fatal(err)
+	}
+
+	if err := os.WriteFile(filepath.Join(*screenshotDir, name), png, 0o644); err != nil {
 		p.t.Fatal(err)
 	}
 }

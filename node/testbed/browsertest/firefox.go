@@ -54,13 +54,13 @@ var sharedFirefox = sync.OnceValues(func() (*bidiConn, error) {
 		return nil, err
 	}
 
-	return b, errors.Join(
-		b.call(ctx, "session.new", object{
-			"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}},
-		}, nil),
-		b.call(ctx, "session.subscribe", object{
-			"events": []string{"log.entryAdded", "network.beforeRequestSent"},
-		}, nil))
+	capabilities := object{"alwaysMatch": object{"acceptInsecureCerts": true}}
+	if err := b.call(ctx, "session.new", object{"capabilities": capabilities}, nil); err != nil {
+		return b, err
+	}
+
+	events := []string{"log.entryAdded", "network.beforeRequestSent"}
+	return b, b.call(ctx, "session.subscribe", object{"events": events}, nil)
 })
 
 type firefoxWindow struct {

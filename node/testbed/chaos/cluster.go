@@ -121,7 +121,11 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	}
 
 	for _, n := range c.nodes {
-		if err := errors.Join(n.configure(), n.start()); err != nil {
+		if err := n.configure(); err != nil {
+			return err
+		}
+
+		if err := n.start(); err != nil {
 			return err
 		}
 	}

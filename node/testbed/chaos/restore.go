@@ -88,7 +88,11 @@ func (c *cluster) restore(ctx context.Context, final finalLog) error {
 	}
 
 	for _, n := range c.nodes {
-		if err := errors.Join(os.RemoveAll(n.DataDir()), n.configure()); err != nil {
+		if err := os.RemoveAll(n.DataDir()); err != nil {
+			return err
+		}
+
+		if err := n.configure(); err != nil {
 			return err
 		}
 

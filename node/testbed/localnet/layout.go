@@ -65,15 +65,19 @@ func linkFiles(dir string, pathsByName map[string]string) error {
 		linkPath := filepath.Join(dir, e.Name())
 		isKnownLink := e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name())
 		if isKnownLink && !isTarget[linkPath] {
-			err = errors.Join(err, os.Remove(linkPath))
+			if err := os.Remove(linkPath); err != nil {
+				return err
+			}
 		}
 	}
 
 	for name, path := range pathsByName {
 		if linkPath := filepath.Join(dir, name); linkPath != path {
-			err = errors.Join(err, os.Symlink(path, linkPath))
+			if err := os.Symlink(path, linkPath); err != nil {
+				return err
+			}
 		}
 	}
 
-	return err
+	return nil
 }

@@ -35,8 +35,16 @@ type Settings struct {
 // NewSettings makes a key, and a draft without entries in dir.
 func NewSettings(dir string) (*Settings, error) {
 	key, err := sm2sig.Generate(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+
 	s := &Settings{Key: key, DraftFile: filepath.Join(dir, "access.yaml")}
-	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.CreateTokenFile(s.DraftFile))
+	return s, access.CreateTokenFile(s.DraftFile)
 }
 
 // sign returns the document with the draft's entries and the shared settings of n. It reuses the

@@ -124,24 +124,32 @@ func configureDevice(name string, address net.IP) error {
 		return unix.IoctlIfreq(socket, request, r)
 	}
 
+	type step struct {
+		request uint
+		fill    func(*unix.Ifreq) error
+	}
+
+	var steps []step
 	if address != nil {
-		err = errors.Join(
-			ioctl(unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }),
-			ioctl(unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
-			ioctl(unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
+		steps = []step{
+			{unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }},
+			{unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }},
+			{unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
 				r.SetUint32(mtu)
 				return nil
-			}),
-		)
+			}},
+		}
 	}
 
-	setUpFlags := func(r *unix.Ifreq) error {
+	steps = append(steps, step{unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error {
 		r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 		return nil
-	}
+	}})
 
-	if err = errors.Join(err, ioctl(unix.SIOCSIFFLAGS, setUpFlags)); err != nil {
-		return fmt.Errorf("configuring %s: %w", name, err)
+	for _, s := range steps {
+		if err := ioctl(s.request, s.fill); err != nil {
+			return fmt.Errorf("configuring %s: %w", name, err)
+		}
 	}
 
 	return nil

@@ -177,7 +177,11 @@ func writeSecrets(dir, tokensFile string, province *trusttest.Province) (config.
 		},
 		Log: config.Log{Level: "info"},
 	}
-	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.WriteNew(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return cfg, err
+	}
+
+	err := keyfile.WriteNew(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n"))
 	if err != nil {
 		return cfg, err
 	}

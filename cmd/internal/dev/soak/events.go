@@ -3,7 +3,6 @@ package soak
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -129,7 +128,11 @@ func (w *world) upgradeNodes(ctx context.Context, nodeIndexes ...int) error {
 			s := m.servers[i]
 			w.drain(s)
 			s.isOldBuild = false
-			return errors.Join(s.Stop(), s.start())
+			if err := s.Stop(); err != nil {
+				return err
+			}
+
+			return s.start()
 		})
 		if err != nil {
 			return err
@@ -175,7 +178,11 @@ func (w *world) startNewEpoch(ctx context.Context) error {
 // backup and outlasts the loss.
 func (w *world) destroyCluster(ctx context.Context) error {
 	m := w.members[2]
-	if err := errors.Join(w.publishTrustList(ctx, m), w.waitForAgreement(ctx)); err != nil {
+	if err := w.publishTrustList(ctx, m); err != nil {
+		return err
+	}
+
+	if err := w.waitForAgreement(ctx); err != nil {
 		return err
 	}
 
@@ -183,7 +190,11 @@ func (w *world) destroyCluster(ctx context.Context) error {
 	w.plannedEvents[0].earliestDay = w.today + lossDurationDays
 	return localnet.Parallel(m.servers, func(s *server) error {
 		w.drain(s)
-		return errors.Join(s.Kill(), os.RemoveAll(s.DataDir()))
+		if err := s.Kill(); err != nil {
+			return err
+		}
+
+		return os.RemoveAll(s.DataDir())
 	})
 }
 

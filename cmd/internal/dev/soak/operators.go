@@ -100,7 +100,11 @@ func (w *world) renew(ctx context.Context, kind expiry.Kind, m *member) error {
 	case expiry.KindTrustList:
 		return w.publishTrustList(ctx, m)
 	case expiry.KindClusterCertificate:
-		return errors.Join(m.RenewCertificates(w.protector, w.clock.now()), m.installBundles())
+		if err := m.RenewCertificates(w.protector, w.clock.now()); err != nil {
+			return err
+		}
+
+		return m.installBundles()
 	}
 
 	return errors.New("this kind of item is not expected to become due")
