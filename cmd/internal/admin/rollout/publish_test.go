@@ -218,6 +218,17 @@ func TestPublishReportsEachNode(t *testing.T) {
 			},
 			want: want{outcome: inForce},
 		},
+		"a restored node lifts its restriction after a few seconds": {
+			prepare: func(w *world) {
+				liftedAt := time.Now().Add(10 * time.Second)
+				w.nodes[2].editState = func(s *api.NodeState) {
+					if time.Now().Before(liftedAt) {
+						s.Settings.Restored = 1
+					}
+				}
+			},
+			want: want{outcome: inForce},
+		},
 		"the settings are never replicated": {
 			prepare: editThird(func(s *api.NodeState) { s.Settings.Replicated = false }),
 			want:    want{outcome: stepRemains, text: "has not replicated them"},
@@ -640,4 +651,64 @@ func TestImportNationalListsNeedsAFirstListButNoNode(t *testing.T) {
 			w.t.Errorf("before joining: ImportNationalLists() = %v, want %v", err, province.ErrNoNationalList)
 		}
 	})
+}
+
+func TestPublishBeforeJoining(t *testing.T) {
+	runInWorld(t, func(w *world) {
+		w.p.NationalList = nil
+		_, err := Publish(w.t.Context(), w.p, w.begin(Options{}))
+		if !errors.Is(err, province.ErrNoNationalList) {
+			w.t.Errorf("Publish() = %v, want %v", err, province.ErrNoNationalList)
+		}
+	})
+}
+
+// Only the node can show that it has the pilot's data, but the settings do not depend on that.
+func TestPublishToAFileAfterAMove(t *testing.T) {
+	runInWorld(t, func(w *world) {
+		w.mustPublish()
+		acceptMove(w, 100)
+		addAccount(w)
+		w.assert(w.publish(Options{OutFile: w.path("list")}), want{outcome: refused, text: "without --out"})
+		w.mustWrite("settings", Options{SettingsOnly: true})
+	})
+}
+
+func TestRefreshStateChecksTheServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		editState func(*api.NodeState)
+		editNodes func(*Nodes)
+		wantErr   bool
+	}{
+		"a node of the province": {},
+		"a node of another province": {
+			editState: func(s *api.NodeState) { s.Province = "330000" },
+			wantErr:   true,
+		},
+		"the province is not known yet": {
+			editState: func(s *api.NodeState) { s.Province = "330000" },
+			editNodes: func(n *Nodes) { n.Province = "" },
+		},
+		"any province will do": {
+			editState: func(s *api.NodeState) { s.Province = "330000" },
+			editNodes: func(n *Nodes) { n.AllowAnyProvince = true },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInWorld(t, func(w *world) {
+				w.editStates(test.editState)
+				nodes := must(w.openNodes())
+				defer nodes.Close()
+
+				if test.editNodes != nil {
+					test.editNodes(nodes)
+				}
+
+				nodes.RefreshState(w.t.Context(), nodes.All[0])
+				if err := nodes.All[0].StateErr; (err != nil) != test.wantErr {
+					w.t.Errorf("StateErr = %v, want an error: %t", err, test.wantErr)
+				}
+			})
+		})
+	}
 }
