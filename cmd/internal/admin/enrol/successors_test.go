@@ -227,6 +227,34 @@ func TestListedCertificateLeftInFolderCreatesNoToken(t *testing.T) {
 	assertEqual(t, "new tokens once the list is signed", listNewTokens(), nil)
 }
 
+// A program's token needs no second officer. So where a second officer is required, only an authority
+// with a heartbeat interval, which has a connector, gets a token.
+func TestWhoGetsAToken(t *testing.T) {
+	for name, test := range map[string]struct {
+		approvalAbove   uint32
+		intervalSeconds uint32
+		want            []string
+	}{
+		"one officer, with a connector":  {intervalSeconds: 300, want: []string{bureauCode}},
+		"one officer, in the browser":    {want: []string{bureauCode}},
+		"two officers, with a connector": {approvalAbove: 10, intervalSeconds: 300, want: []string{bureauCode}},
+		"two officers, in the browser":   {approvalAbove: 10, want: []string{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newRenewalWorld(t, noCodeInCertificate)
+			w.addSampleSignedBy(w.bureau)
+			w.province.TrustList.Draft.ApprovalAbove = test.approvalAbove
+			anchors := w.province.TrustList.Draft.Anchors
+			i := slices.IndexFunc(anchors, func(a list.Anchor) bool { return a.ID == "bureau" })
+			anchors[i].StatusCoverage.Interval = test.intervalSeconds
+
+			_, rows := w.discover()
+			_, plan, err := w.importViaSheet(rows)
+			assertEqual(t, "new tokens", must(w.province.AuthoritiesToGetToken(must(plan, err))), test.want)
+		})
+	}
+}
+
 // The draft starts with the issuer "bureau", whose certificate is about to expire. Each case adds
 // samples that are not a routine renewal. Their row has a remark and needs consent, and the new
 // anchor inherits the bureau's name and interval.

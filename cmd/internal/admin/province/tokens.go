@@ -59,6 +59,23 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	return slices.Compact(authorities), nil
 }
 
+// AuthoritiesToGetToken returns those of AuthoritiesWithoutToken for which an enrolment creates a token.
+//
+// An authority without a heartbeat interval may still use commands or an export, so it normally gets
+// one too. But a token that bypasses the second officer must not be created just in case.
+func (p *Province) AuthoritiesToGetToken(plan *ImportPlan) ([]string, error) {
+	authorities, err := p.AuthoritiesWithoutToken(plan)
+	if err != nil {
+		return nil, err
+	}
+
+	if p.TrustList.Draft.ApprovalAbove > 0 {
+		return plan.WithoutBrowserOnly(authorities), nil
+	}
+
+	return authorities, nil
+}
+
 // WithoutBrowserOnly returns the authorities that do not work only in the browser: they have a
 // heartbeat interval, or sign their own statuses. The others need no token for a connector.
 func (p *ImportPlan) WithoutBrowserOnly(authorities []string) []string {

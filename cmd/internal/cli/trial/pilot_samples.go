@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/dryrun"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )

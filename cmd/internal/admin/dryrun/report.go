@@ -103,6 +103,17 @@ func (r *Report) Count(c Change) (n int) {
 	return n
 }
 
+// CheckNoRegressions returns a refusal with the code trust.Contradiction if the report has regressions.
+// An enrolment must then save nothing.
+func (r *Report) CheckNoRegressions() error {
+	if !r.HasRegressions() {
+		return nil
+	}
+
+	return trust.Refuse(trust.Contradiction,
+		"a sample would stop passing, or the nodes would reject an anchor, so nothing was saved; if an earlier change to the draft is the cause and is intended, publish it first")
+}
+
 // HasRegressions reports whether the draft stops a sample from passing, or has an anchor that nodes
 // would reject for the first time.
 func (r *Report) HasRegressions() bool {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
+	"github.com/hutong-project/hutong/cmd/internal/admin/dryrun"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
@@ -153,8 +153,8 @@ func TestWorstFirst(t *testing.T) {
 		"still-passes: now=passes [] anchor=trade files=1 example=trade/1.txt",
 		"not-judged: now=other-province [] anchor= files=1 example=zhejiang.txt",
 		"not-judged: now=unread [not-a-qr-payload] anchor= files=1 example=notes.md")
-	if !r.HasRegressions() {
-		t.Error("HasRegressions() = false, want true")
+	if r.CheckNoRegressions() == nil {
+		t.Error("CheckNoRegressions() = nil, want a refusal")
 	}
 
 	if !slices.Equal(r.UntriedAnchors, []string{"untried"}) {
@@ -188,8 +188,8 @@ func TestWithoutAListInForce(t *testing.T) {
 				t.Errorf("InForce = %v, want nil", r.InForce)
 			}
 
-			if r.HasRegressions() {
-				t.Error("HasRegressions() = true, want false")
+			if err := r.CheckNoRegressions(); err != nil {
+				t.Errorf("CheckNoRegressions() = %v, want nil", err)
 			}
 
 			if len(r.UntriedAnchors) > 0 {
@@ -217,8 +217,8 @@ func TestRejectedAnchor(t *testing.T) {
 		t.Errorf("RejectedAnchors = %+v, want one with %s", r.RejectedAnchors, trust.NotChained)
 	}
 
-	if !r.HasRegressions() {
-		t.Error("HasRegressions() = false, want true")
+	if r.CheckNoRegressions() == nil {
+		t.Error("CheckNoRegressions() = nil, want a refusal")
 	}
 
 	if len(r.UntriedAnchors) > 0 {
