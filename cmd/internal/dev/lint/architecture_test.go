@@ -48,10 +48,41 @@ func TestArchitecture(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, title := range []string{"Life of a revocation", "Life of a verification"} {
+	findSection := func(title string) string {
 		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
-		t.Run(title, func(t *testing.T) { assertCallTreeMatchesCode(t, program, section) })
+		return section
+	}
+
+	for _, title := range []string{"What to read first", "Optional features"} {
+		t.Run(title, func(t *testing.T) { assertLinkedPathsExist(t, findSection(title)) })
+	}
+
+	for _, title := range []string{"Life of a revocation", "Life of a verification"} {
+		t.Run(title, func(t *testing.T) { assertCallTreeMatchesCode(t, program, findSection(title)) })
+	}
+}
+
+// pathLink matches a link such as "[`node/mirror`](../node/mirror)".
+var pathLink = regexp.MustCompile("\\[`([^`]+)`\\]\\(\\.\\./([^)]+)\\)")
+
+// assertLinkedPathsExist checks that each link in section shows its target, and that the target exists.
+func assertLinkedPathsExist(t *testing.T, section string) {
+	links := pathLink.FindAllStringSubmatch(section, -1)
+	if len(links) < 10 {
+		t.Fatalf("recognized %d links to the source, want at least 10", len(links))
+	}
+
+	for _, link := range links {
+		label := link[1]
+		path := link[2]
+		if label != path {
+			t.Errorf("the link labelled %s leads to %s", label, path)
+		}
+
+		if _, err := os.Stat(path); err != nil {
+			t.Error(err)
+		}
 	}
 }
 
