@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -177,7 +178,7 @@ func TestPublishReportsEachNode(t *testing.T) {
 			want:    want{outcome: couldNotRun, trustList: 2, text: "connection refused", absentText: "omit --node"},
 		},
 		"one node hangs": {
-			prepare: func(w *world) { w.nodes[0].hangs = true },
+			prepare: func(w *world) { w.nodes[0].hangsUntil = time.Now().Add(time.Hour) },
 			want:    want{outcome: couldNotRun, trustList: 2, text: "no response within 5s"},
 		},
 		"all nodes are down": {
@@ -316,6 +317,27 @@ func TestPublishReportsEachNode(t *testing.T) {
 			},
 			want: want{outcome: inForce, trustList: 2, absentText: "waiting for the cluster"},
 		},
+		"the first node does not receive the list in time": {
+			prepare: func(w *world) {
+				w.nodes[0].problems["POST /v1/trust-lists"] = api.Problem{Status: 408, Code: "slow", Title: "slow"}
+			},
+			want: want{outcome: inForce, trustList: 2},
+		},
+		"a node stalls for a few seconds after it has accepted the list": {
+			prepare: func(w *world) {
+				n := w.nodes[2]
+				n.editState = func(*api.NodeState) {
+					if w.listInForce().Number == 2 {
+						n.editState = nil
+						n.hangsUntil = time.Now().Add(7 * time.Second)
+					}
+				}
+
+				replicatedAt := time.Now().Add(3 * time.Second)
+				w.nodes[0].editState = func(s *api.NodeState) { s.Settings.Replicated = time.Now().After(replicatedAt) }
+			},
+			want: want{outcome: inForce, trustList: 2},
+		},
 		"the cluster refuses the list": {
 			prepare: func(w *world) { w.refuse("POST /v1/trust-lists", http.StatusConflict, "rollback") },
 			want:    want{outcome: refused, text: "discard --never-published", absentText: "waiting for the cluster"},
@@ -432,6 +454,41 @@ func TestPublishNeverUndoesARemoval(t *testing.T) {
 			prepare: func(w *world) { acceptMove(w, 100) },
 			opts:    Options{OutFile: os.DevNull},
 			want:    want{outcome: refused, text: "must go to the node directly"},
+		},
+		"the settings can go to a file after a move": {
+			prepare: func(w *world) { acceptMove(w, 100) },
+			opts:    Options{OutFile: filepath.Join(t.TempDir(), "file"), SettingsOnly: true},
+			want:    want{outcome: stepRemains, text: "wrote"},
+		},
+		"a node that was replaced long after a move has applied few entries": {
+			prepare: func(w *world) {
+				acceptMove(w, 100)
+				w.mustPublish()
+				w.editStates(func(s *api.NodeState) { s.Applied = 3 })
+			},
+			want: want{outcome: inForce},
+		},
+		"a node that has not moved yet has a newer list of the former federation": {
+			prepare: func(w *world) {
+				const history = `{"logs":[{"pin":"%s","epoch":1,"log":{"size":1,"root":"%[1]s"}}]}`
+				w.writeFile("moves.json", fmt.Sprintf(history, trust.Digest{1}))
+				w.nationalLists = append(w.nationalLists, w.signNationalList())
+			},
+			want: want{outcome: stepRemains, text: "has not moved yet", absentText: "imported national list"},
+		},
+		"an old copy overwrites settings that one node has missed": {
+			prepare: func(w *world) {
+				w.copyKeyDir()
+				addAccount(w)
+				w.mustPublish()
+				secondSettings := w.nodes[0].settings
+				w.addAccount("zhao")
+				w.mustPublish()
+				w.nodes[0].settings = secondSettings
+				w.useKeyDir("copy")
+			},
+			opts: Options{OverwriteSettings: true},
+			want: want{outcome: inForce, settings: 4},
 		},
 	})
 }
@@ -660,17 +717,6 @@ func TestPublishBeforeJoining(t *testing.T) {
 		if !errors.Is(err, province.ErrNoNationalList) {
 			w.t.Errorf("Publish() = %v, want %v", err, province.ErrNoNationalList)
 		}
-	})
-}
-
-// Only the node can show that it has the pilot's data, but the settings do not depend on that.
-func TestPublishToAFileAfterAMove(t *testing.T) {
-	runInWorld(t, func(w *world) {
-		w.mustPublish()
-		acceptMove(w, 100)
-		addAccount(w)
-		w.assert(w.publish(Options{OutFile: w.path("list")}), want{outcome: refused, text: "without --out"})
-		w.mustWrite("settings", Options{SettingsOnly: true})
 	})
 }
 

@@ -70,10 +70,10 @@ type fakeNode struct {
 	settings *settings.SignedDocument
 	bundle   *api.BundleState
 
-	isDown    bool
-	hangs     bool
-	editState func(*api.NodeState)
-	problems  map[string]api.Problem // by method and path
+	isDown     bool
+	hangsUntil time.Time
+	editState  func(*api.NodeState)
+	problems   map[string]api.Problem // by method and path
 }
 
 // foundedFiles holds the files of a new world, because deriving the bundles' passphrase is slow.
@@ -424,7 +424,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("connection refused")
 	}
 
-	if n.hangs {
+	if time.Now().Before(n.hangsUntil) {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
