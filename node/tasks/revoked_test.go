@@ -32,16 +32,6 @@ func TestRevokedCertificateBecomesATask(t *testing.T) {
 			t.Helper()
 			assertTaskKinds(t, f, path, token, want...)
 		}
-		publishStatus := func(status list.Status) {
-			draft := province.DraftList()
-			draft.Anchors = slices.Clone(draft.Anchors)
-			a := &draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
-			a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
-			a.Status = status
-			a.Since = f.Now()
-			trusttest.Must(0, f.Publish(ctx, draft))
-			time.Sleep(time.Second)
-		}
 
 		subject := statuslog.CertificateSubject(police.Certificate.Issuer(), police.Certificate.SerialDER)
 		effectiveAt := trust.TimeOf(time.Now().Add(50 * time.Second))
@@ -64,12 +54,53 @@ func TestRevokedCertificateBecomesATask(t *testing.T) {
 			t.Errorf("the anchors that need a successor are %v, want only police", stopped)
 		}
 
-		publishStatus(list.Suspended)
+		publishStatusOfPolice(ctx, f, list.Suspended)
 		assertKinds(doctorPath, "", "anchor-suspended")
 		assertKinds(officerPath, police.Token, "anchor-suspended")
 
-		publishStatus(list.Withdrawn)
+		publishStatusOfPolice(ctx, f, list.Withdrawn)
 		assertKinds(doctorPath, "")
 		assertKinds(officerPath, police.Token, "anchors-withdrawn")
 	})
+}
+
+// The trust list itself can stop an anchor, without any event in the status log.
+func TestSuspendedAnchorBecomesATask(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		publishStatusOfPolice(ctx, f, list.Suspended)
+
+		authorities := f.Provinces[home].Authorities
+		assertTaskKinds(t, f, officerPath, authorities[0].Token, "anchor-suspended")
+		assertTaskKinds(t, f, officerPath, authorities[1].Token)
+	})
+}
+
+func TestOfficerLearnsThatTheAuthorityIsNotListed(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartForTest(t, ctx, plan)
+		province := f.Provinces[home]
+		draft := province.DraftList()
+		draft.Anchors = slices.DeleteFunc(slices.Clone(draft.Anchors), isPolice)
+		trusttest.Must(0, f.Publish(ctx, draft))
+		time.Sleep(time.Minute)
+
+		assertTaskKinds(t, f, officerPath, province.Authorities[0].Token, "not-listed")
+	})
+}
+
+func isPolice(a list.Anchor) bool { return a.ID == "police" }
+
+func publishStatusOfPolice(ctx context.Context, f *nodetest.Federation, status list.Status) {
+	draft := f.Provinces[home].DraftList()
+	draft.Anchors = slices.Clone(draft.Anchors)
+	a := &draft.Anchors[slices.IndexFunc(draft.Anchors, isPolice)]
+	a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
+	a.Status = status
+	a.Since = f.Now()
+	trusttest.Must(0, f.Publish(ctx, draft))
+	time.Sleep(time.Second)
 }
