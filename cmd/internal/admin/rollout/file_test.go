@@ -95,6 +95,62 @@ func TestPublishThroughAFile(t *testing.T) {
 			},
 			want{outcome: inForce, trustList: 2, text: "compared with list 1", absentText: "this key did not sign"},
 		},
+		"--key is given for a file that needs no signature": {
+			func(w *world) result {
+				w.mustWrite("file", Options{})
+				return w.publishFile("file", Options{KeyFile: w.listKey(2)})
+			},
+			want{outcome: inForce, trustList: 2, absentText: "preview"},
+		},
+		"--settings-only leaves a half-signed list out of the file": {
+			func(w *world) result {
+				writeHalfSigned(w)
+				w.mustWrite("settings", Options{SettingsOnly: true})
+				w.p = nil
+				return w.publishFile("settings", Options{})
+			},
+			want{outcome: stepRemains, trustList: 1, settings: 2, absentText: "needs more signatures"},
+		},
+		"a partial file is not also reported as outdated": {
+			func(w *world) result {
+				changeBoth(w)
+				w.mustWrite("file", Options{SettingsOnly: true})
+				return w.publishFile("file", Options{})
+			},
+			want{outcome: stepRemains, text: "only part of the draft", absentText: "changes that are not in the file"},
+		},
+		"the machine has the key directory of a different province": {
+			func(w *world) result {
+				changeBoth(w)
+				w.mustWrite("file", Options{})
+				w.p = must(province.Create(w.path("zhejiang"), protector, province.Options{
+					Code:          "330000",
+					NodeAddresses: must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)),
+				}))
+				return w.publishFile("file", Options{})
+			},
+			want{outcome: inForce, trustList: 2, settings: 2},
+		},
+		"a node does not have the subject key of a file that is sent without a key directory": {
+			func(w *world) result {
+				w.rotate(province.SubjectKey)
+				w.mustWrite("file", Options{})
+				w.editStates(func(s *api.NodeState) { s.Keys = requiredKeys(w.listInForce()) })
+				w.p = nil
+				return w.publishFile("file", Options{})
+			},
+			want{outcome: refused, trustList: 1, text: "does not have the new subject or encryption key"},
+		},
+		"a later file is sent before an earlier one": {
+			func(w *world) result {
+				w.changeTrustList()
+				w.mustWrite("first", Options{})
+				w.changeTrustList()
+				w.mustWrite("second", Options{})
+				return w.publishFile("second", Options{})
+			},
+			want{outcome: inForce, trustList: 3},
+		},
 		"the second officer signs offline": {
 			func(w *world) result {
 				writeHalfSigned(w)

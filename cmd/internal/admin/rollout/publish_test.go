@@ -473,8 +473,12 @@ func TestPublishNeverUndoesARemoval(t *testing.T) {
 				const history = `{"logs":[{"pin":"%s","epoch":1,"log":{"size":1,"root":"%[1]s"}}]}`
 				w.writeFile("moves.json", fmt.Sprintf(history, trust.Digest{1}))
 				w.nationalLists = append(w.nationalLists, w.signNationalList())
+				must(0, w.connect().ImportNationalLists(w.t.Context(), w.p))
+				if got := w.p.NationalList.Sequence; got != 1 {
+					w.t.Errorf("the key directory has national list %d, want 1", got)
+				}
 			},
-			want: want{outcome: stepRemains, text: "has not moved yet", absentText: "imported national list"},
+			want: want{outcome: stepRemains, text: "has not moved yet"},
 		},
 		"an old copy overwrites settings that one node has missed": {
 			prepare: func(w *world) {
@@ -757,4 +761,15 @@ func TestRefreshStateChecksTheServer(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFetchTrustListWithoutAKnownList(t *testing.T) {
+	runInWorld(t, func(w *world) {
+		w.mustPublish()
+		want := w.listInForce().Digest
+		got, err := w.connect().FetchTrustList(w.t.Context(), want, nil)
+		if err != nil || got.Digest != want {
+			w.t.Errorf("FetchTrustList() = %v, want the list with digest %s", err, want)
+		}
+	})
 }
