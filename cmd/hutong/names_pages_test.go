@@ -103,7 +103,7 @@ func readNames(t *testing.T) (known knownNames, pages map[string]string) {
 		case entry.Name() == "openapi.json":
 			known.addAPI(t, text())
 		case extension == ".go":
-			known.addGo(text(), strings.HasPrefix(file, "cmd/hutong-bench/"))
+			known.addGo(text())
 		case strings.HasPrefix(file, ".ci/") ||
 			slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
 			known.addWords(string(text()))
@@ -139,8 +139,8 @@ func (n *knownNames) addAPI(t *testing.T, text []byte) {
 	}
 }
 
-// addGo adds a Go file. With hasFlags, a string may also be the name of a flag.
-func (n *knownNames) addGo(text []byte, hasFlags bool) {
+// addGo adds a Go file.
+func (n *knownNames) addGo(text []byte) {
 	var s scanner.Scanner
 	s.Init(token.NewFileSet().AddFile("", -1, len(text)), text, nil, 0)
 	for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
@@ -151,7 +151,6 @@ func (n *knownNames) addGo(text []byte, hasFlags bool) {
 			n.routes = append(n.routes, literal)
 		case !strings.Contains(literal, " ") || strings.Contains(literal, `:"`):
 			n.addWords(literal)
-			n.words["--"+literal] = n.words["--"+literal] || hasFlags
 		}
 	}
 }

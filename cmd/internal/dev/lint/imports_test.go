@@ -241,7 +241,8 @@ func TestWhatShips(t *testing.T) {
 
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
 	for _, part := range []string{
-		"cmd/hutong-bench",
+		"node/testbed/chaos",
+		"node/testbed/netlab",
 		"node/testbed/sample",
 		"node/testbed/model",
 		"trust/trusttest/costly",
