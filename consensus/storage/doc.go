@@ -2,6 +2,6 @@
 // state and raftlog the Raft log. Below them, cryptfs encrypts Pebble's files, pebbledb opens Pebble,
 // osfile hides the differences between operating systems, and disk detects a hung or full disk.
 //
-// The tests of cryptfs and pebbledb share the test binary of package store, because each binary
-// that links Pebble takes a second to build.
+// The tests of pebbledb share the test binary of package store, because each binary that links
+// Pebble takes a second to build.
 package storage

@@ -1,4 +1,4 @@
-package store_test
+package cryptfs_test
 
 import (
 	"bytes"
@@ -153,8 +153,16 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 
 	must(0, withHookBeforeEachWrite(mem, func(crash func() cryptfs.Database) {
 		d := crash()
-		if err := errors.Join(d.Encrypt("/db", allowPlain), d.Verify("/db"), verifyRows(d, rowCount)); err != nil {
-			t.Error(err)
+		if err := d.Encrypt("/db", allowPlain); err != nil {
+			t.Fatalf("Encrypt() after a crash = %v, want nil", err)
+		}
+
+		if err := d.Verify("/db"); err != nil {
+			t.Fatalf("Verify() after the second run = %v, want nil", err)
+		}
+
+		if err := verifyRows(d, rowCount); err != nil {
+			t.Errorf("reading the rows after the second run: %v", err)
 		}
 	}).Encrypt("/db", allowPlain))
 
