@@ -9,9 +9,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func TestCreateMakesPrivateDirectoriesAndRefusesNonEmptyOnes(t *testing.T) {
@@ -237,5 +240,67 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		if got := readRequest(test.raw, test.keys...); got != test.want {
 			t.Errorf("ReadRequest(%s) = %q, want %q", test.name, got, test.want)
 		}
+	}
+}
+
+func TestSignRequestHasALimit(t *testing.T) {
+	large := struct {
+		Text string `json:"text"`
+	}{strings.Repeat("x", keydir.MaxRequestBytes)}
+
+	_, err := keydir.SignRequest(requestType, large, trusttest.NewKey())
+	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge {
+		t.Errorf("SignRequest(too large) = %v, want %s", err, trust.TooLarge)
+	}
+}
+
+func TestWithRemedy(t *testing.T) {
+	const create = "hutong province init"
+
+	newerFormatErr := strictjson.UnmarshalVersioned("request", []byte(`{"formatVersion":9}`), 1, new(request))
+	for _, test := range []struct {
+		name          string
+		err           error
+		createCommand string
+		wantAdvice    string // empty if nothing is added
+	}{
+		{"the command runs in the wrong directory", fs.ErrNotExist, create, create},
+		{"one file is missing", fs.ErrNotExist, "", "restore that file"},
+		{"a file is corrupt", trust.Refuse(trust.Malformed, "truncated"), create, "restore that file"},
+		{"the directory belongs to a different user", fs.ErrPermission, create, ""},
+		{"a newer release wrote the file", newerFormatErr, create, ""},
+	} {
+		err := keydir.WithRemedy(test.err, test.createCommand)
+		advice := strings.TrimPrefix(err.Error(), test.err.Error())
+		if !strings.Contains(advice, test.wantAdvice) || (advice == "") != (test.wantAdvice == "") {
+			t.Errorf("%s: WithRemedy() adds %q, want %q", test.name, advice, test.wantAdvice)
+		}
+
+		if _, isRefusal := trust.AsRefusal(err); isRefusal {
+			t.Errorf("%s: WithRemedy() = %v, want an error that is not a refusal", test.name, err)
+		}
+	}
+}
+
+func TestNewKeyNeverReplacesAnOldOne(t *testing.T) {
+	dir := writeFiles(t, files{"head-1.pem": []byte("first"), "head-2.pem": []byte("second")})
+	if got := keydir.UnusedName(dir, "head-%d.pem", 1); got != "head-3.pem" {
+		t.Errorf("UnusedName() = %q, want head-3.pem", got)
+	}
+
+	path := filepath.Join(dir, "head-1.pem")
+	if _, err := keydir.CreateKeyFile(path, keyclient.RoleHead, passphraseProtector); err == nil {
+		t.Error("CreateKeyFile(an existing file) = nil, want an error")
+	}
+
+	if got := string(trusttest.Must(os.ReadFile(path))); got != "first" {
+		t.Errorf("the existing file contains %q, want %q", got, "first")
+	}
+}
+
+func TestRemoveFileReportsAFailure(t *testing.T) {
+	dir := writeFiles(t, files{"keys/head-1.pem": nil})
+	if err := keydir.RemoveFile(filepath.Join(dir, "keys")); err == nil {
+		t.Error("RemoveFile(a directory with files) = nil, want an error")
 	}
 }

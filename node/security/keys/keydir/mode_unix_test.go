@@ -28,3 +28,20 @@ func TestWriteKeepsTheMode(t *testing.T) {
 		t.Errorf("Write over a file of mode 0640 made %v, %v", info.Mode(), err)
 	}
 }
+
+// Root must not create a file elsewhere through a link that the directory's owner has planted.
+func TestLockDoesNotFollowALink(t *testing.T) {
+	dir := t.TempDir()
+	target := filepath.Join(t.TempDir(), "nologin")
+	if err := os.Symlink(target, filepath.Join(dir, ".lock")); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := keydir.Lock(dir); err == nil {
+		t.Error("Lock() = nil, want an error")
+	}
+
+	if keydir.Exists(target) {
+		t.Error("Lock() created the target of the link")
+	}
+}

@@ -1,4 +1,4 @@
-//go:build unix && e2e
+//go:build unix
 
 package keydir_test
 
@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // otherUserID is a user and group that owns nothing and has no name.
@@ -19,7 +18,7 @@ const otherUserID = 54321
 func requireRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		tier.SkipOrFail(t, "root, to give files away")
+		t.Skip("only root can give files away")
 	}
 }
 
@@ -74,5 +73,62 @@ func TestRootIsRefusedInAnotherUsersDirectory(t *testing.T) {
 		if (err != nil) != test.refused || (err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --")) {
 			t.Errorf("CheckOwnerIfRoot(%s) = %v, want refused: %v", test.dir, err, test.refused)
 		}
+	}
+}
+
+func TestOwnDirectoryNeedsNoSwitch(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "not", "created")
+	want := os.Geteuid()
+	if err := keydir.CheckOwnerIfRoot(dir); err != nil {
+		t.Errorf("CheckOwnerIfRoot() = %v, want nil", err)
+	}
+
+	if err := keydir.DropRootToOwner(dir); err != nil {
+		t.Errorf("DropRootToOwner() = %v, want nil", err)
+	}
+
+	assertRunsAs(t, dir, want)
+}
+
+func TestRootWorksAsTheOwnerAndReturns(t *testing.T) {
+	requireRoot(t)
+	dir := t.TempDir()
+	if err := os.Chown(dir, otherUserID, otherUserID); err != nil {
+		t.Fatal(err)
+	}
+
+	assertRunsAs(t, dir, otherUserID)
+	if got := os.Geteuid(); got != 0 {
+		t.Errorf("user after RunAsOwner() = %d, want root", got)
+	}
+}
+
+func assertRunsAs(t *testing.T, dir string, wantUserID int) {
+	t.Helper()
+	got := -1
+	err := keydir.RunAsOwner(dir, func() error {
+		got = os.Geteuid()
+		return nil
+	})
+	if err != nil || got != wantUserID {
+		t.Errorf("RunAsOwner() ran as user %d and returned %v, want user %d", got, err, wantUserID)
+	}
+}
+
+// The operator pastes the suggested command into root's shell.
+func TestSuggestedCommandIsQuoted(t *testing.T) {
+	requireRoot(t)
+	dir := t.TempDir()
+	if err := os.Chown(dir, otherUserID, otherUserID); err != nil {
+		t.Fatal(err)
+	}
+
+	originalArgs := os.Args
+	defer func() { os.Args = originalArgs }()
+
+	os.Args = []string{"hutong", "--name=上海", "it's; reboot"}
+	const want = `-- hutong --name=上海 'it'\''s; reboot'`
+	if err := keydir.CheckOwnerIfRoot(dir); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("CheckOwnerIfRoot() = %v, want an error with %q", err, want)
 	}
 }
