@@ -1,5 +1,3 @@
-//go:build integration
-
 package crls
 
 import (
@@ -132,5 +130,13 @@ func TestDownload(t *testing.T) {
 	if !errors.Is(err, errBadServerCertificate) {
 		t.Errorf("download from a server with an untrusted certificate = %q, %v, want %v",
 			got, err, errBadServerCertificate)
+	}
+}
+
+// The resolver's own error would reveal the address of the name server. This name is refused
+// without a query.
+func TestUnresolvedName(t *testing.T) {
+	if _, err := new(restrictedDialer).Dial(t.Context(), "tcp", "ca..example:389"); !errors.Is(err, errUnresolvedName) {
+		t.Errorf("Dial() = %v, want %v", err, errUnresolvedName)
 	}
 }

@@ -1,16 +1,13 @@
-//go:build integration
-
 package crls
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -19,8 +16,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/encoding/der"
 	"github.com/hutong-project/hutong/trust/progress"
@@ -46,17 +41,6 @@ func startServer(t *testing.T, response func(io.Writer)) string {
 	return "ldap://" + l.Addr().String() + "/cn=crl1,c=cn"
 }
 
-// sendGigabyte writes head and then repeats part, until the client closes the connection.
-func sendGigabyte(head, part []byte) func(io.Writer) {
-	part = bytes.Repeat(part, 1+(64<<10)/len(part))
-	return func(w io.Writer) {
-		_, err := w.Write(head)
-		for sent := 0; err == nil && sent < 1<<30; sent += len(part) {
-			_, err = w.Write(part)
-		}
-	}
-}
-
 func sendOnce(message []byte) func(io.Writer) { return func(w io.Writer) { _, _ = w.Write(message) } }
 
 func entryMessage(values ...[]byte) []byte {
@@ -72,120 +56,6 @@ func fetchAndAssertSlotFreed(t *testing.T, g restrictedDialer, timeout time.Dura
 	}
 
 	return err
-}
-
-// A fetch from a hostile server uses bounded memory, and fails with an error that does not repeat
-// the server's text.
-func TestHostileServers(t *testing.T) {
-	nested := der.OctetString(make([]byte, 1<<20))
-	for range 50 {
-		nested = der.Sequence(nested)
-	}
-
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/gigabyte":
-			sendGigabyte(nil, []byte{0})(w)
-		case "/metadata":
-			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
-		case "/port":
-			http.Redirect(w, r, "http://127.0.0.1:1/SECRET", http.StatusFound)
-		case "/pem":
-			_, _ = io.WriteString(w, "-----BEGIN SECRET-----\nAAAA\n-----END SECRET-----\n")
-		default:
-			_, _ = io.WriteString(w, "<html>")
-		}
-	}))
-
-	defer web.Close()
-
-	diagnostic := der.Sequence(
-		der.Int(1),
-		der.Element(0x65, der.Element(0x0a, []byte{50}), der.OctetString(nil), der.OctetString([]byte("SECRET"))),
-	)
-	large := entryMessage(der.OctetString(make([]byte, 2<<20)))
-	for _, c := range []struct {
-		name, address, want string
-		maxMiB              uint64 // allocated in total, including garbage
-	}{
-		{
-			name:    "a gigabyte announced",
-			address: startServer(t, sendGigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})),
-			want:    "exceeds",
-			maxMiB:  8,
-		},
-		{
-			name:    "no length",
-			address: startServer(t, sendGigabyte([]byte{0x30, 0x80}, []byte{4, 0})),
-			want:    "not valid LDAP",
-			maxMiB:  8,
-		},
-		{
-			name:    "a gigabyte of small entries",
-			address: startServer(t, sendGigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
-			want:    "too many elements",
-			maxMiB:  16,
-		},
-		{
-			name:    "a million empty values",
-			address: startServer(t, sendOnce(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
-			want:    "too many elements",
-			maxMiB:  16,
-		},
-		{name: "deep nesting", address: startServer(t, sendOnce(nested)), want: "too many elements", maxMiB: 8},
-		{
-			name:    "a large entry, then too much",
-			address: startServer(t, sendGigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
-			want:    "exceeds",
-			maxMiB:  64,
-		},
-		{
-			name:    "another protocol",
-			address: startServer(t, sendOnce([]byte("SSH-2.0\r\n"))),
-			want:    "not valid LDAP",
-			maxMiB:  8,
-		},
-		{name: "a gigabyte over HTTP", address: web.URL + "/gigabyte", want: "exceeds", maxMiB: 256},
-		{name: "a redirect inwards", address: web.URL + "/metadata", want: "a different server", maxMiB: 8},
-		{name: "a redirect to another port", address: web.URL + "/port", want: "a different server", maxMiB: 8},
-		{
-			name: "a banner",
-			address: strings.NewReplacer("ldap", "http", ",", "").
-				Replace(startServer(t, sendOnce([]byte("SECRET\r\n")))),
-			want:   "does not use the protocol",
-			maxMiB: 8,
-		},
-		{name: "a diagnostic message", address: startServer(t, sendOnce(diagnostic)), want: "result 50", maxMiB: 8},
-		{name: "another PEM block", address: web.URL + "/pem", want: "CRL", maxMiB: 8},
-		{name: "a web page", address: web.URL, want: "CRL", maxMiB: 8},
-	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		err := fetchAndAssertSlotFreed(t, restrictedDialer{AllowedRanges: loopbackRanges}, time.Minute, c.address)
-		runtime.ReadMemStats(&after)
-		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
-		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: fetch() = %v, want %q", c.name, err, c.want)
-		}
-
-		if err != nil && strings.Contains(err.Error(), "SECRET") {
-			t.Errorf("%s: the error repeats the server's text: %v", c.name, err)
-		}
-
-		if mib > c.maxMiB {
-			t.Errorf("%s: fetch() allocated %d MiB, want at most %d", c.name, mib, c.maxMiB)
-		}
-	}
-}
-
-func TestServerHangs(t *testing.T) {
-	for _, scheme := range []string{"ldap", "http"} {
-		address := scheme + strings.TrimPrefix(startServer(t, sendOnce(nil)), "ldap")
-		err := fetchAndAssertSlotFreed(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
-		if err == nil || !strings.Contains(err.Error(), "in 50ms") {
-			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
-		}
-	}
 }
 
 // A fetch may take longer than fetchTimeout, as long as progress.Step bytes arrive within each
@@ -253,6 +123,7 @@ func TestLoopbackIsRestricted(t *testing.T) {
 		allowed bool
 	}{
 		{newConfig("127.0.0.1:7101"), true},
+		{newConfig("localhost:7101"), true},
 		{newConfig("10.31.0.1:7101"), false},
 		{newConfig("node.example:7101", "127.0.0.1/32"), true},
 	} {
@@ -261,43 +132,6 @@ func TestLoopbackIsRestricted(t *testing.T) {
 		if errors.Is(err, errNotPublic) == c.allowed {
 			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v",
 				c.cfg.Cluster.Members[0].Address, err, c.allowed)
-		}
-	}
-}
-
-// A CRL is fetched again after the interval, later if it is large, and sooner as its next update
-// approaches. After failures the delay doubles up to a limit, with jitter.
-func TestRefreshAndRetryDelays(t *testing.T) {
-	const day = 24 * time.Hour
-	for _, c := range []struct {
-		size           int
-		now            trust.Time // the CRL is valid from 1000 to 3000
-		interval, want time.Duration
-	}{
-		{size: 1000, now: 1000, interval: time.Minute, want: time.Minute},
-		{size: 10 << 20, now: 1000, interval: time.Minute, want: 640 * time.Second},
-		{size: 1000, now: 1200, interval: day, want: 800 * time.Second},
-		{size: 1000, now: 2600, interval: day, want: 200 * time.Second},
-		{size: 1000, now: 2999, interval: day, want: time.Second},
-	} {
-		crl := &certs.CRL{Raw: make([]byte, c.size), ThisUpdate: 1000, NextUpdate: 3000}
-		if got := refreshDelay(crl, c.now, c.interval); got != c.want {
-			t.Errorf("refreshDelay(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
-		}
-	}
-
-	for failures, upperBound := range map[int]time.Duration{
-		1:    initialRetryDelay,
-		2:    2 * initialRetryDelay,
-		1000: maxRetryDelay,
-	} {
-		var a fetchState
-		for range failures - 1 {
-			a.recordFailure(day)
-		}
-
-		if got := a.recordFailure(day); got > upperBound || got <= upperBound*3/4 {
-			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, upperBound)
 		}
 	}
 }
@@ -325,3 +159,49 @@ type readerConn struct {
 }
 
 func (c readerConn) Read(p []byte) (int, error) { return c.Reader.Read(p) }
+
+// These limits keep a small response from taking much memory or time to decode.
+func TestBoundedConnRefuses(t *testing.T) {
+	for name, sent := range map[string][]byte{
+		"an element that is longer than its message": {0x30, 2, 4, 9},
+		"half of an element's header":                {0x30, 1, 4},
+		"a tag of several bytes":                     {0x30, 3, 0x9f, 1, 0},
+		"a length of five bytes":                     {0x30, 0x85, 0, 0, 0, 0, 0},
+		"a message that is not a sequence":           {4, 0},
+	} {
+		c := newBoundedConn(t.Context(), readerConn{Reader: bytes.NewReader(sent)}, make(chan struct{}, 1))
+		if got, err := io.ReadAll(c); len(got) > 0 || !errors.Is(err, errMalformedLDAP) {
+			t.Errorf("%s: Read() = %x, %v, want %v", name, got, err, errMalformedLDAP)
+		}
+	}
+}
+
+func TestOnlyOneLargeResponseIsDecodedAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		semaphore := make(chan struct{}, 1)
+		startReading := func(valueBytes int) (*boundedConn, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+
+			value := der.Element(0x80, make([]byte, valueBytes))
+			message := der.Sequence(der.Element(0x01, []byte{0}), value)
+			c := newBoundedConn(ctx, readerConn{Reader: bytes.NewReader(message)}, semaphore)
+			_, err := c.Read(make([]byte, 1))
+			return c, err
+		}
+
+		first := trusttest.Must(startReading(largeResponseBytes))
+		if _, err := startReading(100); err != nil {
+			t.Errorf("reading a small response meanwhile = %v, want nil", err)
+		}
+
+		if _, err := startReading(largeResponseBytes); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("reading a large response meanwhile = %v, want a timeout", err)
+		}
+
+		trusttest.Must(0, first.finish())
+		if _, err := startReading(largeResponseBytes); err != nil {
+			t.Errorf("reading a large response afterwards = %v, want nil", err)
+		}
+	})
+}

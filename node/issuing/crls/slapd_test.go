@@ -164,9 +164,6 @@ func (w *world) waitForFetches(n *nodetest.Node, partitions int) map[string]api.
 	return byAnchor
 }
 
-// noFetchError is the error text of a successful fetch.
-const noFetchError = ""
-
 func (w *world) assertHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, wantErr string) {
 	w.Helper()
 	p := all[id]

@@ -1,14 +1,15 @@
-package issuing_test
+package crls_test
 
-// These tests of package crls are here because it links Pebble, and so has no untagged test program.
-// docs/formats/crl.md has the rules.
+// docs/formats/crl.md has the rules for these tests.
 
 import (
 	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509/pkix"
+	"encoding/binary"
 	"fmt"
+	"math/big"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -40,14 +41,17 @@ type fetchFixture struct {
 	web           *webServer
 	now           trust.Time
 	anchors       []list.Anchor
-	operatorToken string       // token
+	operatorToken string
+	proxy         string       // the value of crls.proxy
 	clockOffset   atomic.Int64 // seconds by which the node's clock is ahead
 
-	server  *apitest.TestServer // set by start, like metrics
+	server  *apitest.TestServer // set by runFeatureAt, like metrics
 	metrics *prometheus.Registry
 }
 
 func newFetchFixture(t *testing.T) *fetchFixture {
+	t.Parallel() // most of the time is spent waiting for the cluster
+
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
 		Dir:         filepath.Join(t.TempDir(), "data"),
 		IssuerCount: 1,
@@ -80,7 +84,7 @@ func (f *fetchFixture) addAnchor(id string, template certs.Template, addresses .
 }
 
 // startNodeAt publishes the anchors, and runs the feature on a node whose cluster has one member.
-func (f *fetchFixture) startNodeAt(member string, allow ...string) {
+func (f *fetchFixture) startNodeAt(member string) {
 	err := f.world.PublishList(f.t.Context(), func(l *list.List) {
 		l.Anchors = append(l.Anchors, f.anchors...)
 		slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
@@ -89,9 +93,14 @@ func (f *fetchFixture) startNodeAt(member string, allow ...string) {
 		f.t.Fatal(err)
 	}
 
+	f.runFeatureAt(member)
+}
+
+// runFeatureAt starts another instance of the feature on the same registry.
+func (f *fetchFixture) runFeatureAt(member string, allow ...string) {
 	host := f.world.NewFeatureHost()
 	host.Config.Cluster.Members = []config.Member{{Address: member}}
-	host.Config.CRLs = config.CRLs{Interval: config.Duration(time.Hour), Allow: allow}
+	host.Config.CRLs = config.CRLs{Interval: config.Duration(time.Hour), Allow: allow, Proxy: f.proxy}
 	host.Clock = func() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load()) * time.Second) }
 
 	fetcher := new(crls.Service).Feature()
@@ -137,6 +146,19 @@ func (f *fetchFixture) fetchNow() map[string]api.CRLPartition {
 	return f.waitForFetches()
 }
 
+// labelledAddresses returns the addresses in the metrics, without the web server's URL.
+func (f *fetchFixture) labelledAddresses() (addresses []string) {
+	for _, family := range trusttest.Must(f.metrics.Gather()) {
+		if family.GetName() == "hutong_crl_last_success_timestamp_seconds" {
+			for _, m := range family.GetMetric() {
+				addresses = append(addresses, strings.TrimPrefix(m.GetLabel()[0].GetValue(), f.web.url))
+			}
+		}
+	}
+
+	return addresses
+}
+
 // certificateStatus returns the last status that CRLs have given a certificate of the CA, or zero.
 func (f *fetchFixture) certificateStatus(serial []byte) statuslog.Status {
 	tx := f.world.Registry.ReadTx()
@@ -151,6 +173,19 @@ func (f *fetchFixture) certificateStatus(serial []byte) statuslog.Status {
 
 	return entries[len(entries)-1].Status
 }
+
+// numberedCRL returns a complete CRL that is valid for a day.
+func numberedCRL(number int64, issuedAt trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
+	return certs.CRLTemplate{
+		Number:     big.NewInt(number),
+		ThisUpdate: issuedAt,
+		NextUpdate: issuedAt.Add(24 * time.Hour),
+		Entries:    entries,
+	}
+}
+
+// serialNumber returns a distinct serial number for each n, in DER.
+func serialNumber(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(n)) }
 
 // crlRevoking returns a complete CRL with the number n that revokes serialNumber(n).
 func (f *fetchFixture) crlRevoking(n int) certs.CRLTemplate {
@@ -321,6 +356,11 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 				crlEntry("cn=1,o=many", unwantedCRL()))) + "o=many",
 			wantErr: "several LDAP entries",
 		},
+		{
+			name:    "65 entries",
+			address: serveBelowBase(t, "o=65", slices.Repeat([][]byte{crlEntry("cn=1,o=65", unwantedCRL())}, 65)...),
+			wantErr: "several LDAP entries",
+		},
 		{name: "a gigabyte", address: serveLDAP([]byte{0x30, 0x84, 0x40, 0, 0, 0}) + "cn=large", wantErr: "exceeds"},
 		{name: "no length", address: serveLDAP([]byte{0x30, 0x80}) + "cn=endless", wantErr: "not valid LDAP"},
 		{name: "deep nesting", address: serveLDAP(nested) + "cn=deep", wantErr: "too many elements"},
@@ -368,6 +408,10 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		assertPartitionHealth(t, test.name, all[fmt.Sprint("a", i)], health, test.wantErr)
 	}
 
+	if got := f.labelledAddresses(); len(got) != 20 {
+		t.Errorf("the metrics name %d of the failing addresses, want 20", len(got))
+	}
+
 	for n, imported := range want {
 		if got := f.certificateStatus(serialNumber(n)) == statuslog.StatusRevoked; got != imported {
 			t.Errorf("CRL %d of the test was imported: %v, want %v", n, got, imported)
@@ -387,8 +431,12 @@ func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
 	f.startNodeAt(memberAddress)
 	assertPartitionHealth(t, "by default", f.waitForFetches()["a"], api.CRLNotLoaded, "crls.allow")
 
-	f.startNodeAt(memberAddress, allowLoopback)
+	f.runFeatureAt(memberAddress, allowLoopback)
 	assertPartitionHealth(t, "with crls.allow", f.waitForFetches()["a"], api.CRLFresh, noFetchError)
+
+	f.proxy = f.web.url // the web server also answers requests that are meant for a proxy
+	f.runFeatureAt(memberAddress)
+	assertPartitionHealth(t, "through a proxy", f.waitForFetches()["a"], api.CRLFresh, noFetchError)
 }
 
 // Each step serves a CRL with the given number and makes the node fetch it. A hold suspends the
@@ -458,8 +506,16 @@ func TestHealthOfFetchedCRLs(t *testing.T) {
 	f.addAnchor("unread-delta", certs.Template{}, f.web.serveFile("/names-delta", sign(namesDelta)))
 	f.addAnchor("lost-delta", certs.Template{}, serveCRL("/base", 1),
 		f.web.serveFile("/lost", sign(asDelta(f.crlRevoking(2)))))
+	f.addAnchor("not-fetched", certs.Template{CRLAddresses: []string{f.web.url + "/unlisted"}})
 	f.startNodeAt("127.0.0.1:7101")
 	f.waitForFetches()
+
+	var state api.CRLs
+	apitest.ReadJSON(t, f.server.Send(apitest.Request{Path: "/v1/crls"}), &state)
+	if state.UncheckedAnchors != 1 {
+		t.Errorf("UncheckedAnchors = %d, want 1", state.UncheckedAnchors)
+	}
+
 	f.web.paths.Delete("/lost")
 
 	if got := f.fetchNow()["unread-delta"].Unlisted; !slices.Equal(got, []string{unread}) {
@@ -490,15 +546,7 @@ func TestHealthOfFetchedCRLs(t *testing.T) {
 
 	// Only the addresses of the two CRLs with a problem appear in the metrics.
 	f.clockOffset.Store(0)
-	var labelled []string
-	for _, family := range trusttest.Must(f.metrics.Gather()) {
-		if family.GetName() == "hutong_crl_last_success_timestamp_seconds" {
-			for _, m := range family.GetMetric() {
-				labelled = append(labelled, strings.TrimPrefix(m.GetLabel()[0].GetValue(), f.web.url))
-			}
-		}
-	}
-
+	labelled := f.labelledAddresses()
 	if want := []string{"/base", "/lost", "/names-delta"}; !slices.Equal(labelled, want) {
 		t.Errorf("the metrics name the addresses %q, want %q", labelled, want)
 	}

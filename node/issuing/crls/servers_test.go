@@ -1,4 +1,4 @@
-package issuing_test
+package crls_test
 
 import (
 	"io"
