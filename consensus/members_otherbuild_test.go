@@ -113,7 +113,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the release that wrote it", err)
 		}
 
-		if left := listRootDir(t, cfg.FS); len(left) > 0 {
+		if left := mustList(t, cfg.FS.List, ""); len(left) > 0 {
 			t.Errorf("Restore() left %v, want nothing", left)
 		}
 	})

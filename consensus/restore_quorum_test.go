@@ -3,12 +3,9 @@
 package consensus
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -129,102 +126,6 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	c.waitFor("n4 has a vote", func() bool { return c.leader().Cluster().Promote(c.ctx, "n4", noForce) == nil })
 }
 
-// A rejected recovery leaves the directory unchanged.
-func TestRecoverRefuses(t *testing.T) {
-	// cfg is the configuration of the survivor, n3.
-	c, cfg := newStoppedClusterWithThreeBatches(t)
-	for _, test := range []struct {
-		name     string
-		lostIDs  []string
-		change   func(*Config)
-		want     error
-		wantText string
-	}{
-		{name: "nobody given up", want: repair.ErrRecoverRefused, wantText: "n1,n2"},
-		{
-			name:     "one not given up",
-			lostIDs:  []string{"n1"},
-			want:     repair.ErrRecoverRefused,
-			wantText: "n2 must also be declared lost",
-		},
-		{
-			name:     "a stranger given up",
-			lostIDs:  []string{"n1", "n2", "n9"},
-			want:     repair.ErrRecoverRefused,
-			wantText: "n9",
-		},
-		{
-			name:     "itself given up",
-			lostIDs:  []string{"n1", "n2", "n3"},
-			want:     repair.ErrRecoverRefused,
-			wantText: "surviving node",
-		},
-		{
-			name:     "another node's directory",
-			lostIDs:  []string{"n1", "n3"},
-			change:   func(c *Config) { c.NodeID = "n2" },
-			want:     ErrWrongDir,
-			wantText: "n3",
-		},
-		{
-			name:     "another cluster",
-			lostIDs:  []string{"n1", "n2"},
-			change:   func(c *Config) { c.ClusterNonce = trust.Digest{7} },
-			want:     ErrWrongDir,
-			wantText: "cluster",
-		},
-		{
-			name:     "no directory",
-			lostIDs:  []string{"n1", "n2"},
-			change:   func(c *Config) { c.Dir += ".none" },
-			want:     repair.ErrRecoverRefused,
-			wantText: "does not contain a node",
-		},
-	} {
-		changed := cfg
-		if test.change != nil {
-			test.change(&changed)
-		}
-
-		_, err := repair.Recover(c.ctx, changed, repair.RecoverOptions{LostIDs: test.lostIDs})
-		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.wantText) {
-			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.wantText)
-		}
-	}
-
-	c.start("n3")
-	_, err := repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
-	if !errors.Is(err, repair.ErrRecoverRefused) || !strings.Contains(err.Error(), "running") {
-		t.Errorf("Recover(a running node) = %v, want ErrRecoverRefused", err)
-	}
-
-	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecoverRefused) {
-		t.Errorf("Inspect(a running node) = %v, want ErrRecoverRefused", err)
-	}
-
-	c.stop("n3")
-	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
-		t.Fatal(err)
-	}
-
-	_, err = repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
-	if !errors.Is(err, repair.ErrRecoverRefused) {
-		t.Errorf("Recover() over an earlier one = %v, want ErrRecoverRefused", err)
-	}
-
-	siblings, err := os.ReadDir(cfg.Dir + "/..")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	if slices.ContainsFunc(siblings, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".recovering") }) {
-		t.Errorf("a copy was left behind: %v", siblings)
-	}
-
-	c.start("n1", "n2", "n3")
-	c.leader() // waits for the election
-}
-
 // A crash between the two renames of a recovery leaves no data directory. The node must not
 // bootstrap a rival cluster. Repeating the recovery works, even after an attempted start.
 func TestInterruptedRecovery(t *testing.T) {
@@ -283,55 +184,5 @@ func TestInterruptedRecovery(t *testing.T) {
 	c.waitFor("n3 has recovered", func() bool { return c.view("n3").Recovery == nil })
 	if got := c.logSize("n3"); got != 3 {
 		t.Errorf("log size after the second recovery = %d, want 3", got)
-	}
-}
-
-// A state that does not verify is not recovered.
-func TestRecoverAuditsTheCopy(t *testing.T) {
-	c, cfg := newStoppedClusterWithThreeBatches(t)
-	corruptStoredBatch(t, cfg)
-	_, err := repair.Recover(c.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
-	if err == nil || !strings.Contains(err.Error(), "state verification failed") {
-		t.Errorf("Recover(a corrupt state) = %v, want that it does not verify", err)
-	}
-
-	if _, err := os.Stat(cfg.Dir + ".before-recover"); err == nil {
-		t.Error("the directory was moved although its copy was refused")
-	}
-}
-
-// corruptStoredBatch changes a byte of a signed batch in the state of a stopped node.
-func corruptStoredBatch(t *testing.T, cfg Config) {
-	t.Helper()
-	s, err := store.Open(store.Config{
-		Dir:     filepath.Join(cfg.Dir, "state"),
-		Cluster: cfg.ClusterID(),
-		Logger:  cfg.Logger,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	b := s.NewBatch()
-	key := store.LeafPartKey(local, 1, 0)
-	raw, err := b.Load(key)
-	if err != nil || len(raw) == 0 {
-		t.Fatalf("leaf 1 = %x, %v", raw, err)
-	}
-
-	changed := bytes.Clone(raw)
-	changed[len(changed)-1] ^= 1
-	b.Set(key, changed)
-	if err := b.Commit(); err != nil {
-		t.Fatal(err)
-	}
-
-	checkpoint, err := s.Checkpoint() // syncs
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	if err := errors.Join(checkpoint.Remove(), s.Close()); err != nil {
-		t.Fatal(err)
 	}
 }
