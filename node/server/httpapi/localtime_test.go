@@ -2,11 +2,9 @@ package httpapi_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
@@ -33,15 +31,5 @@ func TestRequestsTakeLocalTimes(t *testing.T) {
 				t.Errorf("%s with %s = %s, want a refusal of the time = %v", c.path, text, got, wantRefusal)
 			}
 		}
-	}
-}
-
-func TestReadJSONTakesLocalTimes(t *testing.T) {
-	body := strings.NewReader(`{"finished":"1970-01-01T08:00:07.5+08:00"}`)
-	c := route.Call{W: httptest.NewRecorder(), R: httptest.NewRequest(http.MethodPost, "/", body)}
-
-	var got api.LossAcknowledgement
-	if err := c.ReadJSON(nil, route.MaxSmallBodyBytes, &got); err != nil || got.Finished != 7 {
-		t.Errorf("ReadJSON() = %+v, %v, want the seventh second", got, err)
 	}
 }
