@@ -102,9 +102,10 @@ func (d *DuplexStream) Read(b []byte) (int, error) {
 	if lastNewline := bytes.LastIndexByte(b[:n], '\n'); lastNewline >= 0 {
 		d.midLine = lastNewline < n-1
 		d.lineWaitTime = 0
-	} else {
-		d.midLine = d.midLine || n > 0
+	} else if d.midLine {
 		d.lineWaitTime += time.Since(start)
+	} else {
+		d.midLine = n > 0 // the wait for a line to begin has its own limit
 	}
 
 	if err == io.EOF {

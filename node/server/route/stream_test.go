@@ -176,6 +176,7 @@ func TestDuplexStreamRead(t *testing.T) {
 		{"lines in two pieces", sendSlowly(4*time.Second, "a", "\nb", "b", "\nc", "c", "\n"), time.Hour, nil},
 		{"a trickling line", sendSlowly(4*time.Second, "a", "a", "a", "a", "\n"), time.Hour, os.ErrDeadlineExceeded},
 		{"a line that stops halfway", sendSlowly(11*time.Second, "a\nb", "\n"), time.Hour, os.ErrDeadlineExceeded},
+		{"a slow line after a long pause", sendAfter(25*time.Second, "a", 9*time.Second, "\n"), time.Hour, nil},
 		{"the node stops meanwhile", sendSlowly(20*time.Second, "a\n"), time.Second, errShutdown},
 		{"the node has stopped", sendSlowly(time.Second, "a\n"), 0, errShutdown},
 	} {
@@ -190,6 +191,14 @@ func TestDuplexStreamRead(t *testing.T) {
 				t.Errorf("%s: Read() = %v, want %v", test.name, err, test.want)
 			}
 		})
+	}
+}
+
+// sendAfter returns a client that sends two pieces, each after its own pause.
+func sendAfter(firstPause time.Duration, first string, secondPause time.Duration, second string) func(net.Conn) {
+	return func(conn net.Conn) {
+		sendSlowly(firstPause, first)(conn)
+		sendSlowly(secondPause, second)(conn)
 	}
 }
 
