@@ -66,49 +66,6 @@ at the end.`,
 	})
 }
 
-func newFederationCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "federation",
-		Short: "Propagation of revocations, bytes on the wire, catch-up and memory",
-		Long: `Starts single-node provinces in this process, with TCP on loopback. It times revocations from
-the receipt to the last node's verdict, idle and at 1,000 events per second nationwide, and
-measures the traffic and CPU time per event. It then compares a province's catch-up rate with
-its own write rate.
-
-With --link-mbits or --latency, the provinces use a simulated network without packet loss.
-
-1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at
-the end.`,
-		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
-	}
-	opts := bench.FederationOptions{Progress: printProgress}
-	c.Flags().IntSliceVar(&opts.ProvinceCounts, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
-	c.Flags().IntVar(&opts.Samples, "samples", 40, "number of revocations to time, idle and again under load")
-	c.Flags().IntSliceVar(&opts.EventCounts, "events", []int{100_000}, "numbers of events to catch up with")
-	c.Flags().IntVar(&opts.SingleEvents, "singles", 2_000, "number of single events to catch up with")
-	c.Flags().IntVar(&opts.CacheMiB, "cache-mib", 0,
-		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
-	c.Flags().IntVar(&opts.LinkMbits, "link-mbits", 0, "speed of each province's link, in Mbit/s (default: no limit)")
-	c.Flags().DurationVar(&opts.Latency, "latency", 0, "one-way delay between two provinces")
-	overloadDuration := c.Flags().Duration("overload", 0,
-		"run an overload test instead: offer twice the measured capacity for this long, and time revocations and recovery")
-	batchSize := c.Flags().Int("batch", 32, "with --overload: number of events in each batch of the load")
-	c.MarkFlagsMutuallyExclusive("overload", "link-mbits")
-	c.MarkFlagsMutuallyExclusive("overload", "latency")
-	return withMeasurement(c, func(ctx context.Context) (report, error) {
-		if *overloadDuration != 0 {
-			return bench.MeasureOverload(ctx, bench.OverloadOptions{
-				ProvinceCounts: opts.ProvinceCounts,
-				Duration:       *overloadDuration,
-				BatchSize:      *batchSize,
-				Progress:       printProgress,
-			})
-		}
-
-		return bench.MeasureFederation(ctx, opts)
-	})
-}
-
 func newHostileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hostile",

@@ -63,7 +63,6 @@ func newRootCommand() *cobra.Command {
 	c.AddCommand(
 		newVerifyCommand(),
 		newRegistryCommand(),
-		newFederationCommand(),
 		newMirrorCommand(),
 		newServicesCommand(),
 		newHostileCommand(),

@@ -3,6 +3,7 @@
 package benchmarks
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -106,5 +107,44 @@ func startFederation(tb testing.TB, plan nodetest.Plan) *nodetest.Federation {
 		})
 
 		return f
+	}
+}
+
+// publishLists publishes the next trust list of every province, and waits until every node has them.
+func publishLists(tb testing.TB, f *nodetest.Federation) {
+	tb.Helper()
+	ctx, cancel := context.WithTimeout(tb.Context(), waitTimeout)
+	defer cancel()
+
+	if err := f.PublishAll(ctx); err != nil {
+		tb.Fatal(err)
+	}
+
+	for _, n := range f.Nodes() {
+		if err := f.WaitForLists(ctx, n); err != nil {
+			tb.Fatal(err)
+		}
+	}
+}
+
+// startNode starts a stopped node or mirror. It does not wait until n is ready.
+func startNode(tb testing.TB, n *localnet.Node) {
+	tb.Helper()
+	if err := n.Start(); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+func stopNode(tb testing.TB, n *localnet.Node) {
+	tb.Helper()
+	if err := n.Stop(); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+func waitForReady(tb testing.TB, n *localnet.Node) {
+	tb.Helper()
+	if err := localnet.Retry(tb.Context(), n.Name+" to be ready", waitTimeout, n.CheckReady, n); err != nil {
+		tb.Fatal(err)
 	}
 }
