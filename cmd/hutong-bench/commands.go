@@ -44,28 +44,6 @@ cost of a verdict grows with those numbers.
 	})
 }
 
-func newRegistryCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "registry",
-		Short: "Writes, lookups, memory, disk usage and restart time of a cluster of three processes",
-		Long: `Starts three nodes of a province as child processes with TCP on loopback, and writes events
-over HTTP. As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to
-standard error.
-
-1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed
-at the end.`,
-	}
-	opts := bench.RegistryOptions{Progress: printProgress}
-	c.Flags().IntVar(&opts.Events, "events", 10_000, "number of events to write in bulk batches")
-	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
-		if opts.Binary, err = os.Executable(); err != nil {
-			return nil, fmt.Errorf("finding this program: %w", err)
-		}
-
-		return bench.MeasureRegistry(ctx, opts)
-	})
-}
-
 func newHostileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hostile",

@@ -62,7 +62,6 @@ func newRootCommand() *cobra.Command {
 
 	c.AddCommand(
 		newVerifyCommand(),
-		newRegistryCommand(),
 		newMirrorCommand(),
 		newServicesCommand(),
 		newHostileCommand(),
