@@ -44,25 +44,6 @@ cost of a verdict grows with those numbers.
 	})
 }
 
-func newHostileCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "hostile",
-		Short: "CPU time of the most expensive inputs, and the delay that they cause",
-		Long: `Starts three nodes as registry does, and sends them the most expensive input of each kind that
-this program can build. It prints the CPU time of one input, and the longest latency of a
-revocation and of a verification while two inputs are in flight. It runs for at most three
-minutes.`,
-	}
-	return withMeasurement(c, func(ctx context.Context) (report, error) {
-		binary, err := os.Executable()
-		if err != nil {
-			return nil, fmt.Errorf("finding this program: %w", err)
-		}
-
-		return bench.MeasureHostile(ctx, binary, printProgress)
-	})
-}
-
 // newNodeCommand returns the command with which the registry and hostile benchmarks start their
 // child processes. It works like `hutong node run`.
 func newNodeCommand() *cobra.Command {

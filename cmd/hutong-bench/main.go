@@ -64,7 +64,6 @@ func newRootCommand() *cobra.Command {
 		newVerifyCommand(),
 		newMirrorCommand(),
 		newServicesCommand(),
-		newHostileCommand(),
 		newRecordsCommand(),
 		newSyncCommand(),
 		newAgeCommand(),
