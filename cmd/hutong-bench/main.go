@@ -66,7 +66,6 @@ func newRootCommand() *cobra.Command {
 		newServicesCommand(),
 		newRecordsCommand(),
 		newSyncCommand(),
-		newAgeCommand(),
 		newNodeCommand(),
 		newIssuerCommand(),
 	)
