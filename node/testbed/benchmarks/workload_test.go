@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -67,7 +67,7 @@ func cycle[T any](items []T, start int, fn func(T) error) func() error {
 func (l *workload) runTurn(duration time.Duration) error {
 	var calls atomic.Int64
 	start := time.Now()
-	err := localnet.Parallel(l.workers, func(w *worker) error {
+	run := func(w *worker) error {
 		for elapsed := time.Duration(0); elapsed < duration; elapsed = time.Since(start) {
 			if err := w.durations.measure(w.call); err != nil {
 				return err
@@ -77,8 +77,14 @@ func (l *workload) runTurn(duration time.Duration) error {
 		}
 
 		return nil
-	})
+	}
 
+	var group errgroup.Group
+	for _, w := range l.workers {
+		group.Go(func() error { return run(w) })
+	}
+
+	err := group.Wait()
 	l.rates = append(l.rates, float64(calls.Load())*float64(l.opsPerCall)/time.Since(start).Seconds())
 	return err
 }
@@ -103,6 +109,19 @@ func runAlternately(b *testing.B, workloads ...*workload) {
 
 	for i := 0; b.Loop(); i++ {
 		runRound(i)
+	}
+
+	b.ReportMetric(0, "ns/op")
+}
+
+// runLongTurns is like runAlternately, but has turns of the given duration, and no warm-up.
+func runLongTurns(b *testing.B, duration time.Duration, workloads ...*workload) {
+	for b.Loop() {
+		for _, l := range workloads {
+			if err := l.runTurn(duration); err != nil {
+				b.Fatal(err)
+			}
+		}
 	}
 
 	b.ReportMetric(0, "ns/op")
