@@ -38,15 +38,18 @@ func (m *meter) start(n *localnet.Node) (stop func()) {
 	}
 }
 
-// report reports the median times and the highest resident memory, if anything was measured. Their
-// units start with name.
+// report calls reportUsage and adds the median duration, if anything was measured.
 func (m *meter) report(b *testing.B, name string) {
-	if len(m.cpuTimes) == 0 {
-		return
+	if len(m.wallTimes) > 0 {
+		b.ReportMetric(median(m.wallTimes).Seconds(), name+"-sec")
+		m.reportUsage(b, name)
 	}
+}
 
+// reportUsage reports the median CPU time and the highest resident memory. Their units start with
+// name.
+func (m *meter) reportUsage(b *testing.B, name string) {
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(m.wallTimes).Seconds(), name+"-sec")
 	b.ReportMetric(median(m.cpuTimes).Seconds(), name+"-cpu-sec")
 	if m.peakMemory > 0 {
 		b.ReportMetric(float64(m.peakMemory), name+"-peak-B")

@@ -8,7 +8,7 @@ import (
 )
 
 var eventsFlag = flag.Int("events", 0,
-	"number of events or rows that replaces the default sizes; 100,000,000 need up to 15 GB in TMPDIR")
+	"number of events, rows or anchors that replaces the default sizes; 100,000,000 events need up to 45 GB in TMPDIR")
 
 // selectSizes returns the sizes to run: only the first with -short, and otherwise all.
 func selectSizes[T any](sizes ...T) []T {
