@@ -8,12 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,9 +25,9 @@ import (
 // through three upstream addresses. Each is a process.
 //
 // The units that start with "whole-" are about the first list. The others are about one more anchor:
-// the CPU seconds of each process, the bytes that the receiver and the mirror download, including
-// all heads meanwhile, and the growth of the receiver's backup. The CPU time of a node includes its
-// history of changes.
+// the CPU seconds and peak memory of each process, the bytes on the wire to the receiver and the
+// mirror, including all heads meanwhile, and the growth of the receiver's backup. The CPU time of a
+// node includes its history of changes.
 func BenchmarkLargeTrustList(b *testing.B) {
 	for _, anchors := range selectEventCounts(200, 2_000, 6_000, 60_000) {
 		b.Run(fmt.Sprintf("anchors=%d", anchors), func(b *testing.B) {
@@ -44,13 +39,13 @@ func BenchmarkLargeTrustList(b *testing.B) {
 
 			backupBytesBefore := r.measureBackup(b)
 			receiverBytesBefore := r.readReceivedBytes(b)
-			mirrorBytesBefore := r.mirrorBytes.Load()
+			mirrorBytesBefore := r.readMirrorBytes()
 			for b.Loop() {
 				r.publish(b, &oneMore, 1)
 			}
 
 			count := float64(b.N)
-			b.ReportMetric(float64(r.mirrorBytes.Load()-mirrorBytesBefore)/count, "mirror-wire-B")
+			b.ReportMetric((r.readMirrorBytes()-mirrorBytesBefore)/count, "mirror-wire-B")
 			b.ReportMetric((r.readReceivedBytes(b)-receiverBytesBefore)/count, "receiver-wire-B")
 
 			backupGrowth := (r.measureBackup(b) - backupBytesBefore) / count
@@ -76,8 +71,8 @@ func (m *listMeters) report(b *testing.B, prefix string) {
 type listRoute struct {
 	province                    *trusttest.Province
 	publisher, receiver, mirror *localnet.Node
-	operatorToken               string       // of the receiver
-	mirrorBytes                 atomic.Int64 // in the bodies of responses to the mirror
+	operatorToken               string           // of the receiver
+	proxies                     []*countingProxy // between the mirror and the receiver
 }
 
 func startListRoute(b *testing.B) *listRoute {
@@ -94,7 +89,9 @@ func startListRoute(b *testing.B) *listRoute {
 
 	var upstreams []string
 	for range 3 {
-		upstreams = append(upstreams, r.startUpstream(b))
+		proxy := startCountingProxy(b, r.receiver.APIAddress())
+		r.proxies = append(r.proxies, proxy)
+		upstreams = append(upstreams, proxy.URL)
 	}
 
 	r.mirror = trusttest.Must(f.StartMirror("mirror", nil, upstreams...))
@@ -103,33 +100,13 @@ func startListRoute(b *testing.B) *listRoute {
 	return r
 }
 
-// startUpstream starts a proxy for the receiver that counts mirrorBytes, and returns its URL.
-func (r *listRoute) startUpstream(b *testing.B) string {
-	receiverURL := trusttest.Must(url.Parse(r.receiver.URL()))
-	proxy := &httputil.ReverseProxy{
-		Rewrite:      func(request *httputil.ProxyRequest) { request.SetURL(receiverURL) },
-		Transport:    &http.Transport{DisableCompression: true},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-		ModifyResponse: func(response *http.Response) error {
-			response.Body = countedBody{response.Body, &r.mirrorBytes}
-			return nil
-		},
+// readMirrorBytes returns the HTTP bytes that the mirror has exchanged with all its upstreams.
+func (r *listRoute) readMirrorBytes() (sum float64) {
+	for _, proxy := range r.proxies {
+		sum += float64(proxy.byteCount.Load())
 	}
 
-	server := httptest.NewServer(proxy)
-	b.Cleanup(server.Close)
-	return server.URL
-}
-
-type countedBody struct {
-	io.ReadCloser
-	byteCount *atomic.Int64
-}
-
-func (c countedBody) Read(p []byte) (int, error) {
-	n, err := c.ReadCloser.Read(p)
-	c.byteCount.Add(int64(n))
-	return n, err
+	return sum
 }
 
 // publish publishes a list with additional anchors, and measures the processes until they are idle
