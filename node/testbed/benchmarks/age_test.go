@@ -218,7 +218,11 @@ func (p *agedProvince) waitForCopy(b *testing.B, n *localnet.Node) {
 // replaceMirror starts a mirror without data, and waits until it has caught up.
 func (p *agedProvince) replaceMirror(b *testing.B, m *ageMeters) {
 	p.removeMirror(b)
-	configure := func(n *localnet.Node) { p.limitResources(n, agedMirrorMemory) }
+	configure := func(n *localnet.Node) {
+		n.Binary = hutongBinary(b) // instead of the shell that limits the node's memory
+		p.limitResources(n, agedMirrorMemory)
+	}
+
 	mirror, err := p.StartMirror("mirror", configure, p.node.URL())
 	if err != nil {
 		b.Fatal(err)
