@@ -109,11 +109,12 @@ func (s *connectorSite) addTokens(b *testing.B) {
 		authoritiesByCode[a.Code] = a
 	}
 
-	err := access.AddPrincipals(s.homeNode.Settings.DraftFile, principals, func(p access.Principal, token string) error {
+	keepToken := func(p access.Principal, token string) error {
 		authoritiesByCode[p.Authority].Token = token
 		return nil
-	})
-	if err != nil {
+	}
+
+	if err := access.AddPrincipals(s.homeNode.Settings.DraftFile, principals, keepToken); err != nil {
 		b.Fatal(err)
 	}
 
