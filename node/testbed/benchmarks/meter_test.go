@@ -82,7 +82,7 @@ func waitForIdle(nodes ...*localnet.Node) {
 // attempt adds to the CPU time that is being measured.
 func pollGently(b *testing.B, n *localnet.Node, what string, check func(context.Context) error) {
 	b.Helper()
-	timeout := 2*waitTimeout + time.Duration(*eventsFlag)*200*time.Microsecond
+	timeout := shortOr(time.Minute, 30*time.Minute) + time.Duration(*eventsFlag)*200*time.Microsecond
 	startedAt := time.Now()
 	err := localnet.Retry(b.Context(), n.Name+" "+what, timeout, func(ctx context.Context) error {
 		err := check(ctx)
@@ -98,7 +98,8 @@ func pollGently(b *testing.B, n *localnet.Node, what string, check func(context.
 }
 
 // waitForHistory waits until a node has described a trust list in the coordinator's history of
-// changes, and has examined all other lists and batches. A node does that in the background.
+// changes, and has examined all other lists and batches. A node spends at most a twentieth of the
+// time on each province's history, so after a large list this takes minutes.
 func waitForHistory(b *testing.B, n *localnet.Node, l *list.Document) {
 	pollGently(b, n, "to update the history of changes", func(ctx context.Context) error {
 		changes, err := n.Client.CountryChanges(ctx, "")
