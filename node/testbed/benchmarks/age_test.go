@@ -34,9 +34,6 @@ const (
 	// liveAuthorityCount is the number of authorities that have access tokens and do not help to fill
 	// the log. The first revokes credentials, and each of the others can have its key compromised once.
 	liveAuthorityCount = 64
-
-	// pausedAuditShare makes the background audit pause after its first piece of work.
-	pausedAuditShare = 1e-6
 )
 
 // BenchmarkAge measures how the length of the status log affects routine work. For each operation it

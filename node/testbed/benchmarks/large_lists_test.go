@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -27,7 +28,8 @@ import (
 // The units that start with "whole-" are about the first list. The others are about one more anchor:
 // the CPU seconds and peak memory of each process, the bytes on the wire to the receiver and the
 // mirror, including all heads meanwhile, and the growth of the receiver's backup. The CPU time of a
-// node includes its history of changes.
+// node includes its history of changes. The backup's growth needs about ten iterations, and with
+// 60,000 anchors it is smaller than the effect of a compaction.
 func BenchmarkLargeTrustList(b *testing.B) {
 	for _, anchors := range selectEventCounts(200, 2_000, 6_000, 60_000) {
 		b.Run(fmt.Sprintf("anchors=%d", anchors), func(b *testing.B) {
@@ -76,9 +78,14 @@ type listRoute struct {
 }
 
 func startListRoute(b *testing.B) *listRoute {
+	configure := func(cfg *config.Config) {
+		useProductionSettings(cfg)
+		cfg.Disk.AuditCPUShare = pausedAuditShare
+	}
+
 	plan := nodetest.Plan{Binary: hutongBinary(b)}
 	for _, code := range provinceCodes()[:2] {
-		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Configure: useProductionSettings})
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Configure: configure})
 	}
 
 	// The receiver is the first cluster, because StartMirror makes a mirror of that province.
@@ -94,7 +101,8 @@ func startListRoute(b *testing.B) *listRoute {
 		upstreams = append(upstreams, proxy.URL)
 	}
 
-	r.mirror = trusttest.Must(f.StartMirror("mirror", nil, upstreams...))
+	pauseAudit := func(n *localnet.Node) { n.Config.Disk.AuditCPUShare = pausedAuditShare }
+	r.mirror = trusttest.Must(f.StartMirror("mirror", pauseAudit, upstreams...))
 	b.Cleanup(func() { stopNode(b, r.mirror) })
 	waitForReady(b, r.mirror)
 	return r

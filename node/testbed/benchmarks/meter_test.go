@@ -17,6 +17,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
+// pausedAuditShare makes the background audit pause after its first piece of work, so that it does
+// not count towards an operation.
+const pausedAuditShare = 1e-6
+
 // A meter records the resources that a process uses for an operation that is repeated.
 type meter struct {
 	wallTimes, cpuTimes latencies
