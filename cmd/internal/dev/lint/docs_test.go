@@ -11,8 +11,8 @@ import (
 
 var (
 	relativeLink = regexp.MustCompile(`\]\(([\w./-]*)(?:#([^)]+))?\)`)
-	citedTest    = regexp.MustCompile("`(?:\\w+\\.)?((?:Test|Fuzz)[A-Z]\\w*|[\\w-]+\\.txtar)`")
-	declaredTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)`)
+	citedTest    = regexp.MustCompile("`(?:\\w+\\.)?((?:Test|Fuzz|Benchmark)[A-Z]\\w*|[\\w-]+\\.txtar)`")
+	declaredTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)`)
 	heading      = regexp.MustCompile(`(?m)^#+ (.*)`)
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
 )
@@ -72,6 +72,33 @@ func TestPagesReferToWhatExists(t *testing.T) {
 		for _, m := range citedTest.FindAllStringSubmatch(text, -1) {
 			if !exists[m[1]] {
 				t.Errorf("%s cites %s, which does not exist", path, m[1])
+			}
+		}
+	}
+}
+
+func TestPagesNameEveryBenchmark(t *testing.T) {
+	t.Chdir(repository)
+	page, err := os.ReadFile("docs/evidence/speed.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	files, err := filepath.Glob("node/testbed/benchmarks/*_test.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no files with benchmarks: %v", err)
+	}
+
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, m := range declaredTest.FindAllStringSubmatch(string(source), -1) {
+			name := m[1]
+			if strings.HasPrefix(name, "Benchmark") && !strings.Contains(string(page), "`"+name+"`") {
+				t.Errorf("docs/evidence/speed.md does not name %s", name)
 			}
 		}
 	}
