@@ -64,7 +64,7 @@ func createCgroup(limit int) (string, error) {
 		swapFile = "memory.swappiness"
 	}
 
-	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup", parent), "hutong-benchmark-")
+	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup", parent), "benchmark-")
 	if err != nil {
 		return "", err
 	}
