@@ -1,4 +1,4 @@
-//go:build long
+//go:build integration
 
 package soak
 
@@ -15,7 +15,7 @@ import (
 
 var (
 	provinceCount  = flag.Int("soak.provinces", 3, "number of provinces, 3 to 5")
-	dayCount       = flag.Int("soak.days", 40, "number of simulated days, 40 to 700")
+	dayCount       = flag.Int("soak.days", 0, "number of simulated days, 40 to 700; 0 skips the soak test")
 	minDayDuration = flag.Duration("soak.day", 0, "minimum real time per simulated day")
 	verifyRate     = flag.Int("soak.rate", 100, "verifications per real second")
 	eventsPerDay   = flag.Int("soak.events", 100, "revocations in each province on a working day")
@@ -37,6 +37,10 @@ func TestMain(m *testing.M) {
 // TestSoak fails on a wrong verdict, on an expiry, and on a resource that grows too much. A failed
 // run keeps its logs and profiles in the temporary directory.
 func TestSoak(t *testing.T) {
+	if *dayCount == 0 {
+		t.Skip("the soak test takes minutes; run it with -soak.days 40")
+	}
+
 	binary, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
