@@ -227,8 +227,7 @@ func TestPublishThroughAFile(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runInWorld(t, func(w *world) {
-				w.mustPublish()
+			runAfterFirstPublication(t, func(w *world) {
 				w.assert(test.run(w), test.want)
 			})
 		})

@@ -25,8 +25,7 @@ type situation struct {
 func assertPublishIn(t *testing.T, situations map[string]situation) {
 	for name, s := range situations {
 		t.Run(name, func(t *testing.T) {
-			runInWorld(t, func(w *world) {
-				w.mustPublish()
+			runAfterFirstPublication(t, func(w *world) {
 				if s.prepare != nil {
 					s.prepare(w)
 				}
@@ -582,8 +581,7 @@ func TestAdditionsToTheSettingsAreConfirmedWithTheList(t *testing.T) {
 		"an earlier account":  {changeBoth, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runInWorld(t, func(w *world) {
-				w.mustPublish()
+			runAfterFirstPublication(t, func(w *world) {
 				test.prepare(w)
 				addToken := func() error {
 					w.addAccount("connector")
@@ -629,8 +627,7 @@ func TestPublishSendsANewerNationalList(t *testing.T) {
 }
 
 func TestLockoutLeavesTheSettingsUnsigned(t *testing.T) {
-	runInWorld(t, func(w *world) {
-		w.mustPublish()
+	runAfterFirstPublication(t, func(w *world) {
 		addAccount(w)
 		w.refuse("POST /v1/settings", http.StatusConflict, string(api.CodeLocksOut))
 		w.assert(w.publish(Options{}), want{outcome: refused})
@@ -764,8 +761,7 @@ func TestRefreshStateChecksTheServer(t *testing.T) {
 }
 
 func TestFetchTrustListWithoutAKnownList(t *testing.T) {
-	runInWorld(t, func(w *world) {
-		w.mustPublish()
+	runAfterFirstPublication(t, func(w *world) {
 		want := w.listInForce().Digest
 		got, err := w.connect().FetchTrustList(w.t.Context(), want, nil)
 		if err != nil || got.Digest != want {

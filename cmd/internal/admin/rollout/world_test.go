@@ -101,6 +101,37 @@ func runInWorld(t *testing.T, test func(w *world)) {
 	})
 }
 
+// A publishedWorld is what a world has after its first publication.
+type publishedWorld struct {
+	files     map[string][]byte
+	trustList *list.Document
+	settings  *settings.SignedDocument
+	at        time.Time
+}
+
+var firstPublication *publishedWorld
+
+// runAfterFirstPublication is like runInWorld, but trust list 1 and province settings 1 are in force.
+// Only the first call publishes them, and later calls copy the result.
+func runAfterFirstPublication(t *testing.T, test func(w *world)) {
+	runInWorld(t, func(w *world) {
+		if firstPublication == nil {
+			w.mustPublish()
+			firstPublication = &publishedWorld{readTree(w.dir), w.listInForce(), w.nodes[0].settings, time.Now()}
+		}
+
+		time.Sleep(time.Until(firstPublication.at))
+		writeTree(w.dir, firstPublication.files)
+		w.useKeyDir("keys")
+		w.trustLists = []*list.Document{firstPublication.trustList}
+		for _, n := range w.nodes {
+			n.settings = firstPublication.settings
+		}
+
+		test(w)
+	})
+}
+
 func foundProvince(dir string) map[string][]byte {
 	w := &world{dir: dir}
 	opts := coordinator.Options{OperatorName: "国家政务服务平台"}

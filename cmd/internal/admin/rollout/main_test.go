@@ -1,0 +1,11 @@
+//go:build !integration
+
+package rollout
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+func TestMain(m *testing.M) { tier.RunInMemory(m) }
