@@ -73,8 +73,10 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				break
 			}
 
-			if err == nil {
-				t.Errorf("%s %s: Save() = no error", failedOp, fault)
+			// On a disk without hard links, such as exFAT, Save renames the file instead.
+			wantSuccess := failedOp.Kind == "link" && fault == consensustest.FailBefore
+			if (err == nil) != wantSuccess {
+				t.Errorf("%s %s: Save() = %v, want success: %t", failedOp, fault, err, wantSuccess)
 			}
 		}
 	}

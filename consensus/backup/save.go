@@ -45,7 +45,7 @@ func Save(
 		return fail(errors.Join(err, fsys.Remove(tempPath)))
 	}
 
-	if err := errors.Join(fsys.Link(tempPath, path), fsys.Remove(tempPath)); err != nil {
+	if err := renameToNew(fsys, tempPath, path); err != nil {
 		return fail(err)
 	}
 
@@ -54,6 +54,26 @@ func Save(
 	}
 
 	return label, size, nil
+}
+
+// renameToNew renames tempPath to path, unless path exists. After an error, it removes tempPath.
+func renameToNew(fsys vfs.FS, tempPath, path string) error {
+	// Unlike a rename, a link never replaces a file.
+	linkErr := fsys.Link(tempPath, path)
+	if linkErr == nil {
+		return fsys.Remove(tempPath)
+	}
+
+	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(linkErr, fsys.Remove(tempPath))
+	}
+
+	// FAT, exFAT and some network shares have no hard links.
+	if err := fsys.Rename(tempPath, path); err != nil {
+		return errors.Join(err, fsys.Remove(tempPath))
+	}
+
+	return nil
 }
 
 // writeAndClose fills f with write and syncs it. It closes f even after an error.
