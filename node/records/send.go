@@ -106,12 +106,14 @@ func (m *Manager) pruneQueues() error {
 		return err
 	}
 
-	// The readable batches are dropped even after an error, so that the queue stays within its limit.
 	batchCountdown := 0
-	err = errors.Join(err, m.store.ScanBatches(largestQueue, func(local.Batch) bool {
+	scanErr := m.store.ScanBatches(largestQueue, func(local.Batch) bool {
 		batchCountdown++
 		return true
-	}))
+	})
+	if scanErr != nil {
+		return errors.Join(err, scanErr)
+	}
 
 	return errors.Join(err, m.dropBatches(largestQueue, lostOverSizeLimit, func([]wire.UsageRecord) bool {
 		batchCountdown -= 2
