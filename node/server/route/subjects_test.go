@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	province    trust.Province = "310000"
-	licenceType                = "11100000MB03271699001"
+	province    = trust.Province("310000")
+	licenceType = "11100000MB03271699001"
 )
 
 var (

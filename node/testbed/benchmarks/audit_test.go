@@ -167,4 +167,13 @@ func BenchmarkRecordedVerdict(b *testing.B) {
 	// One turn must include the periodic writes of the records and of the audit log.
 	runLongTurns(b, shortOr(time.Second, 6*time.Second), verdicts)
 	b.ReportMetric(1/verdicts.rate(), "sec/verdict")
+
+	// A node that drops its records would look faster.
+	for _, n := range nodes {
+		for _, metric := range []string{"hutong_use_records_lost_total", "hutong_auditlog_omitted_total"} {
+			if count := sumMetric(b, n, metric); count > 0 {
+				b.Fatalf("%v: %s of %s = %.0f, want 0", errWrongResult, metric, n.Name, count)
+			}
+		}
+	}
 }

@@ -70,13 +70,13 @@ func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
 		HasSubjectKey: true,
 		Authorities:   grants,
 		Configure: func(cfg *config.Config) {
-			useProductionSettings(cfg)
+			useSmallReserve(cfg)
 			cfg.API.Rate = rateLimit
 		},
 	}
 	plan := nodetest.Plan{
 		Binary:   hutongBinary(tb),
-		Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: useProductionSettings}},
+		Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: useSmallReserve}},
 	}
 
 	f := startFederation(tb, plan)
@@ -89,6 +89,13 @@ func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
 		token:       owner.Token,
 		syncArgs:    []string{"--query", "SELECT identifier, status, changed FROM licences"},
 	}
+}
+
+// useSmallReserve is like useProductionSettings, but keeps the nodes' emergency reserves from taking
+// a quarter of the disk that a benchmark may use.
+func useSmallReserve(cfg *config.Config) {
+	useProductionSettings(cfg)
+	cfg.Disk.ReserveMiB = new(1)
 }
 
 // publishAuthorities publishes the trust lists. The table's authorities may issue PDFs, and have a
@@ -120,7 +127,7 @@ func (s *connectorSite) createTable(b *testing.B, adverseRowCount int) {
 	s.syncArgs = append(s.syncArgs, "--limit", limit, "--state", filepath.Join(b.TempDir(), "state"))
 
 	s.execSQL(b, "CREATE UNLOGGED TABLE licences (authority text, identifier text, status text, changed timestamptz)")
-	s.insertRows(b, 0, adverseRowCount/2, "注销")
+	s.insertRows(b, 0, adverseRowCount/2, "吊销")
 	s.insertRows(b, adverseRowCount/2, adverseRowCount, "暂扣")
 	s.insertRows(b, adverseRowCount, adverseRowCount+validRowCount, "正常")
 	s.execSQL(b, "CREATE INDEX ON licences (identifier); CREATE INDEX ON licences (changed); ANALYZE licences")
@@ -157,6 +164,13 @@ func (s *connectorSite) ownerOf(row int) *trusttest.Authority {
 func (s *connectorSite) identifierOf(row int) string {
 	serial := fmt.Sprintf("%012d", row)
 	return trusttest.Must(identifier.NewLicence(propertyTitleType, s.ownerOf(row).Code, serial, 1)).Text()
+}
+
+// issueCode returns an HT1 code for the licence in a row.
+func (s *connectorSite) issueCode(row int) string {
+	claims := s.ownerOf(row).Claims()
+	claims.Handle = s.SubjectKeys[sample.Code].Handle(s.identifierOf(row))
+	return s.ownerOf(row).Encode(claims)
 }
 
 // newIssuerCommand returns a `hutong issuer` command that talks to the home province.
@@ -211,13 +225,14 @@ func runToEnd(b *testing.B, cmd *exec.Cmd) (result finishedCommand) {
 }
 
 // syncOnce lets the connector compare the whole table once. Afterwards, the log must have exactly one
-// event for each row that is not valid.
+// event for each row that is not valid, and the licence in the first row must be revoked.
 func (s *connectorSite) syncOnce(b *testing.B) finishedCommand {
 	result := runToEnd(b, s.newSyncCommand(b.Context(), "--once"))
 	if err := s.checkEventCount(b.Context(), s.adverseRowCount+s.changedRowCount); err != nil {
 		b.Fatal(err)
 	}
 
+	waitForVerdict(b, s.homeNode, s.issueCode(0), expectRevoked)
 	return result
 }
 
@@ -290,9 +305,7 @@ func (s *connectorSite) timeChanges(b *testing.B) (durations latencies) {
 
 		row := s.adverseRowCount + s.changedRowCount
 		s.changedRowCount++
-		claims := s.ownerOf(row).Claims()
-		claims.Handle = s.SubjectKeys[sample.Code].Handle(s.identifierOf(row))
-		code := s.ownerOf(row).Encode(claims)
+		code := s.issueCode(row)
 		waitForVerdict(b, remoteNode, code, expectValid)
 
 		time.Sleep(rand.N(time.Second)) // make the change at a random time between two polls

@@ -138,9 +138,12 @@ func newCRLAttack(_ *testing.B, t *target) attack {
 	der := t.Provinces[sample.Code].CA.SignCRL(template)
 	return attack{size: len(der), send: func(ctx context.Context) (string, error) {
 		// A node imports one CRL at a time.
-		_, err := client.RetryWhileBusy(ctx, func() (api.CRLImport, error) {
+		result, err := client.RetryWhileBusy(ctx, func() (api.CRLImport, error) {
 			return t.leader.ImportCRL(ctx, t.operatedAuthority.Token, der)
 		})
+		if result.New == 0 {
+			return "nothing imported", err
+		}
 
 		return outcomeAccepted, err
 	}}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -63,12 +62,6 @@ func buildHutong() (path string, err error) {
 	}
 
 	return filepath.Abs(path)
-}
-
-// setNodeCommand makes n run as a process. hutongCommand is a command line that runs hutong.
-func setNodeCommand(n *localnet.Node, hutongCommand ...string) {
-	n.Binary = hutongCommand[0]
-	n.Args = slices.Concat(hutongCommand[1:], []string{"node", "run", "--config", n.ConfigFile})
 }
 
 // useProductionKeyFiles gives the key files that are written during tb the real cost of deriving

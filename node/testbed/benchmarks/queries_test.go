@@ -115,6 +115,10 @@ func (o *office) measureFiles(b *testing.B, clerkCount int, link memnet.Link) {
 		}
 	}
 
+	if deliveredBytes.Load() == 0 {
+		b.Fatalf("%v: no file was delivered", errWrongResult)
+	}
+
 	linkBytes := float64(link.BitsPerSecond) / 8 * b.Elapsed().Seconds()
 	b.ReportMetric(float64(deliveredBytes.Load())/linkBytes, "delivered/link")
 	b.ReportMetric(median(checkTimes).Seconds(), "identity-sec")

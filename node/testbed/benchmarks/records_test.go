@@ -215,13 +215,17 @@ func BenchmarkRecordsInPostgreSQL(b *testing.B) {
 		copyTimes = append(copyTimes, time.Since(start))
 	}
 
-	const sizeQuery = `SELECT sum(pg_total_relation_size(relid)) FROM pg_partition_tree('hutong_records')`
-	var tableBytes float64
-	if err := db.DB.QueryRowContext(b.Context(), sizeQuery).Scan(&tableBytes); err != nil {
+	const sizeQuery = `SELECT sum(pg_total_relation_size(relid)), (SELECT count(*) FROM hutong_records)
+		FROM pg_partition_tree('hutong_records')`
+	var tableBytes, recordCount float64
+	if err := db.DB.QueryRowContext(b.Context(), sizeQuery).Scan(&tableBytes, &recordCount); err != nil {
 		b.Fatal(err)
 	}
 
-	recordCount := float64(len(writes) * recordsPerWrite)
+	if want := len(writes) * recordsPerWrite; int(recordCount) != want {
+		b.Fatalf("%v: the table has %.0f rows, want %d", errWrongResult, recordCount, want)
+	}
+
 	b.ReportMetric(recordCount/median(writeTimes).Seconds(), "records/s")
 	b.ReportMetric(median(copyTimes).Seconds()/median(writeTimes).Seconds(), "write/copy")
 	b.ReportMetric(tableBytes/recordCount, "disk-B/record")

@@ -23,7 +23,8 @@ import (
 // BenchmarkWriteBatches measures the events per second that a cluster accepts from bulkSenders
 // authorities. Each iteration writes half of the events in full batches, and half in batches of
 // 1,000. It then reports a node's bytes on disk per event, the resident memory of the largest node,
-// and the seconds that a follower needs to become ready after a restart.
+// and the seconds that a follower needs to become ready after a restart. disk-B/event includes the
+// emergency reserve of 64 MiB, so for a short log look at state-B/event instead.
 func BenchmarkWriteBatches(b *testing.B) {
 	for _, events := range selectEventCounts(100_000, 1_000_000) {
 		b.Run(fmt.Sprintf("events=%d", events), func(b *testing.B) {

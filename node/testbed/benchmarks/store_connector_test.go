@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -174,14 +172,6 @@ func (s *connectorSite) measureIdleService(b *testing.B, pid int, period time.Du
 }
 
 // countRequests returns the number of requests that the connector's node has served, on all routes.
-func (s *connectorSite) countRequests(b *testing.B) (count float64) {
-	metrics := trusttest.Must(s.homeNode.Client.FetchRaw(b.Context(), "/metrics"))
-	for line := range strings.Lines(string(metrics)) {
-		if strings.HasPrefix(line, "hutong_http_request_seconds_count") {
-			fields := strings.Fields(line)
-			count += trusttest.Must(strconv.ParseFloat(fields[len(fields)-1], 64))
-		}
-	}
-
-	return count
+func (s *connectorSite) countRequests(b *testing.B) float64 {
+	return sumMetric(b, s.homeNode, "hutong_http_request_seconds_count")
 }
