@@ -117,9 +117,20 @@ func (s *connectorSite) publishAuthorities(tb testing.TB) {
 	publishLists(tb, s.Federation)
 }
 
+// startPostgreSQL fails if PostgreSQL is not installed, because a skipped benchmark prints nothing.
+func startPostgreSQL(b *testing.B) *servers.Database {
+	db, err := servers.StartPostgreSQL(b.Context())
+	if err != nil {
+		b.Fatal(err)
+	}
+
+	closeAtEnd(b, db.Close)
+	return db
+}
+
 // createTable starts PostgreSQL and fills the table.
 func (s *connectorSite) createTable(b *testing.B, adverseRowCount int) {
-	s.db = servers.StartForTest(b, servers.StartPostgreSQL)
+	s.db = startPostgreSQL(b)
 	s.adverseRowCount = adverseRowCount
 
 	// A first load that has mostly adverse rows needs either a confirmation or --limit.

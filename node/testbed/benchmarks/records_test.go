@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/testbed/sample"
-	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
@@ -172,7 +171,7 @@ func TestMissingRecordIsNoticed(t *testing.T) {
 func BenchmarkRecordsInPostgreSQL(b *testing.B) {
 	const recordsPerWrite = 8192 // five seconds of a busy node
 
-	db := servers.StartForTest(b, servers.StartPostgreSQL)
+	db := startPostgreSQL(b)
 	store := trusttest.Must(postgres.New(db.Address, [][16]byte{{1}}))
 	defer store.Close()
 
