@@ -9,12 +9,14 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/multiformats/go-multiaddr"
@@ -49,6 +51,9 @@ type world struct {
 	network   mocknet.Mocknet
 	at        map[trust.Province]*cluster
 	provinces []trust.Province
+
+	connsMu sync.Mutex
+	conns   []network.Conn // all that were ever opened
 }
 
 // A cluster is one province's node with a registry in memory.
@@ -106,8 +111,34 @@ func newWorld(t *testing.T, provinces ...trust.Province) *world {
 		w.at[code].reg.signNextList(func(*list.List) {})
 	}
 
-	t.Cleanup(func() { _ = w.network.Close() })
+	t.Cleanup(w.closeNetwork)
 	return w
+}
+
+// closeNetwork closes the network and every stream in it.
+//
+// Unlike a real network, mocknet opens streams on a closed connection, and ignores their deadlines.
+// If a connection is closed just after it was opened, libp2p's identify protocol may open such a
+// stream and wait on it for ever.
+func (w *world) closeNetwork() {
+	_ = w.network.Close()
+	time.Sleep(time.Millisecond) // in a bubble, this waits until identify has opened its streams
+
+	w.connsMu.Lock()
+	defer w.connsMu.Unlock()
+
+	for _, conn := range w.conns {
+		for _, stream := range conn.GetStreams() {
+			_ = stream.Reset()
+		}
+	}
+}
+
+func (w *world) recordConn(_ network.Network, conn network.Conn) {
+	w.connsMu.Lock()
+	defer w.connsMu.Unlock()
+
+	w.conns = append(w.conns, conn)
 }
 
 // signNextNational signs the next national list after applying change.
@@ -162,6 +193,7 @@ func (c *cluster) addHost() {
 		c.w.t.Fatal(err)
 	}
 
+	h.Network().Notify(&network.NotifyBundle{ConnectedF: c.w.recordConn})
 	c.host = h
 }
 
