@@ -21,9 +21,8 @@ const (
 	lossDurationDays  = maxHeadAgeDays + 3
 )
 
-// nextFormat is the format version that the soak puts in force. It has the rules of the newest real
-// version.
-const nextFormat = national.NewestFormatVersion + 1
+// nextFormat is the format version that the soak puts in force. The federation starts with version 1.
+const nextFormat = national.NewestFormatVersion
 
 // A fault is a node that is dead or frozen.
 type fault struct {

@@ -53,7 +53,7 @@ func Serve(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet(NodeCommand, flag.ContinueOnError)
 	configFile := flags.String("config", "", "the node's configuration (YAML)")
 	profilerAddress := flags.String("profiles", "", "address at which to serve profiles")
-	isOldBuild := flags.Bool("old", false, "do not claim to read the next version of the signed formats")
+	isOldBuild := flags.Bool("old", false, "do not claim to read the newest version of the signed formats")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -63,8 +63,8 @@ func Serve(ctx context.Context, args []string) error {
 		return err
 	}
 
-	if !*isOldBuild {
-		cfg.MaxFormatVersion = nextFormat
+	if *isOldBuild {
+		cfg.MaxFormatVersion = nextFormat - 1
 	}
 
 	// configFile is PROVINCE/machines/NODE/node.yaml
