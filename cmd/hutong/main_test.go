@@ -174,6 +174,10 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"strangers-files": writeStrangersFiles,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
+		// next-second waits until the clock shows a later second, because signed times are whole seconds.
+		"next-second": func(*testscript.TestScript, bool, []string) {
+			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+		},
 		// setenv NAME: sets $NAME to what the last command printed.
 		"setenv": func(ts *testscript.TestScript, _ bool, args []string) {
 			text := ts.ReadFile("stdout")

@@ -258,6 +258,11 @@ func writeScriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		return nil
 	}
 
+	if line == "next-second" {
+		fmt.Fprintln(b, line)
+		return nil
+	}
+
 	// in a setup, for files that no command of hutong makes
 	if command, _, _ := strings.Cut(line, " "); command == "seal" || command == "sealed-pdf" || command == "outside" {
 		fmt.Fprintln(b, line)
