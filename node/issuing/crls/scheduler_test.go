@@ -177,10 +177,12 @@ func TestAddressIsPendingOnlyIfThereIsALeader(t *testing.T) {
 		Anchors:   []*list.AcceptedAnchor{{Certificate: new(certs.Certificate)}},
 		Addresses: []string{"http://ca.example/a"},
 	}
-	for want, results := range map[bool]map[targetID]fetchResult{true: {}, false: nil} {
-		if got := describePartition(partition, results).Addresses[0].Pending; got != want {
-			t.Errorf("Pending with the results %#v = %t, want %t", results, got, want)
-		}
+	if !describePartition(partition, map[targetID]fetchResult{}).Addresses[0].Pending {
+		t.Error("Pending with empty results = false, want true")
+	}
+
+	if describePartition(partition, nil).Addresses[0].Pending {
+		t.Error("Pending with nil results = true, want false")
 	}
 }
 
@@ -220,7 +222,9 @@ func TestHealthOfAddresses(t *testing.T) {
 		anchor := &list.AcceptedAnchor{Certificate: &certs.Certificate{NotAfter: 9000}}
 		report := api.CRLPartition{Addresses: test.addresses}
 		if test.hasCRL {
-			report.ThisUpdate, report.NextUpdate, report.GraceEnds = 1000, 3000, 4000
+			report.ThisUpdate = 1000
+			report.NextUpdate = 3000
+			report.GraceEnds = 4000
 		}
 
 		if test.hasDelta {
