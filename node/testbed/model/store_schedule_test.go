@@ -105,6 +105,31 @@ func TestStoreRepeatsPollsAfterComparison(t *testing.T) {
 	})
 }
 
+// A slow comparison has read a valid row. A poll then finds a different status, which ends before the next poll.
+// If the comparison's row replaced that status, the reinstatement would look like a restored database.
+func TestStoreLiftsStatusThatBeganDuringComparison(t *testing.T) {
+	for _, status := range []string{"suspended", "gibberish"} {
+		t.Run(status, func(t *testing.T) {
+			inStore(t, func(w *storeWorld) {
+				w.startAndLoad()
+				finishComparison := w.closeGate(&w.comparisonGate)
+				w.waitForComparison()
+				w.setStatus(status, 1, 2)
+				w.sleep(5 * time.Second)
+
+				w.change(func() { w.isDatabaseDown = true }) // polls fail, but the comparison has its rows
+				w.setStatus("valid", 1, 2)
+				finishComparison()
+				w.sleep(5 * time.Second)
+				w.change(func() { w.isDatabaseDown = false })
+				w.sleep(10 * time.Second)
+
+				w.assertResult("valid", 1, 2)
+			})
+		})
+	}
+}
+
 // The third condition. An authority that has missed a comparison must not vouch for its time, although its
 // polls go on.
 func TestStoreHeartbeatStatesOwnLastComparison(t *testing.T) {

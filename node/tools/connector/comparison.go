@@ -33,7 +33,8 @@ func (c *comparison) duration() time.Duration { return c.finishedAt.Sub(c.starte
 type participant struct {
 	tenant           *tenant
 	authority        *authorityInfo
-	orphansConfirmed bool
+	pass             uint64    // any later pass is that of a poll during the comparison
+	orphansConfirmed bool      // as in syncState
 	startsLoading    bool      // this is its first attempt at its first load since the connector started
 	cursor           time.Time // zero unless the tenant was taking part in polls
 }
@@ -96,7 +97,7 @@ func (c *Connector) compare(ctx context.Context, run *comparison) {
 			j.moveTo(c.pools.fileComparisons)
 		}
 
-		result, err := t.compareTable(ctx, s, p.authority, p.orphansConfirmed)
+		result, err := t.compareTable(ctx, s, p)
 		readers.Done()
 		lastFinishedAt.Store(new(time.Now()))
 
@@ -222,6 +223,7 @@ func (t *tenant) prepareForComparison(ctx context.Context, j *job) (_ participan
 	p := participant{
 		tenant:           t,
 		authority:        t.authority,
+		pass:             t.store.Pass,
 		orphansConfirmed: t.store.OrphansConfirmed,
 		startsLoading:    t.isLoading() && !t.hasSent && t.err == nil,
 	}

@@ -34,6 +34,20 @@ func (r *Row) PrepareIncremental(prev *Row) bool {
 	return !r.saysValid() || prev.isKnownValid()
 }
 
+// PredatesPolledStatus reports whether r, a valid row from a comparison, is older than a different status
+// that a poll has found meanwhile. prev is the connector's previous row, or nil, and passBeforeRead is
+// the last pass before the comparison began.
+//
+// Such a row must not replace prev. If the status ended before the next poll, the licence would seem to have
+// been valid since the time of r, and its reinstatement would look like a restored database.
+func (r *Row) PredatesPolledStatus(prev *Row, passBeforeRead uint64) bool {
+	if prev == nil || prev.FirstSeenPass <= passBeforeRead {
+		return false
+	}
+
+	return r.isKnownValid() && !prev.saysValid() && r.StatusChangedAt < prev.StatusChangedAt
+}
+
 // InheritFrom returns r with the bookkeeping that it inherits from prev, the connector's previous
 // row about the licence, and reports whether r differs from prev. reconciled is the latest row with
 // which the log was reconciled. Both may be nil.

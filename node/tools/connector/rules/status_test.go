@@ -203,6 +203,44 @@ func TestRowLiftsASuspensionOnlyInItsTime(t *testing.T) {
 	}
 }
 
+func TestPredatesPolledStatus(t *testing.T) {
+	const passBeforeRead = 5
+
+	valid := Row{Status: statuslog.StatusValid, StatusChangedAt: 100}
+	polled := Row{Status: statuslog.StatusSuspended, StatusChangedAt: 200, FirstSeenPass: passBeforeRead + 1}
+	for name, test := range map[string]struct {
+		row  Row
+		prev *Row
+		want bool
+	}{
+		"a poll has found a suspension": {valid, &polled, true},
+		"the row is new":                {valid, nil, false},
+		"the database was restored": {
+			valid,
+			&Row{Status: statuslog.StatusSuspended, StatusChangedAt: 200, FirstSeenPass: passBeforeRead},
+			false,
+		},
+		"a poll has found a valid row": {
+			valid,
+			&Row{Status: statuslog.StatusValid, StatusChangedAt: 200, FirstSeenPass: passBeforeRead + 1},
+			false,
+		},
+		"the comparison has the later row":  {Row{Status: statuslog.StatusValid, StatusChangedAt: 300}, &polled, false},
+		"the comparison finds a revocation": {Row{Status: statuslog.StatusRevoked, StatusChangedAt: 100}, &polled, false},
+		"the comparison finds a contradiction": {
+			Row{Status: statuslog.StatusValid, StatusChangedAt: 100, Flaw: ProblemTwice},
+			&polled,
+			false,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := test.row.PredatesPolledStatus(test.prev, passBeforeRead); got != test.want {
+				t.Errorf("PredatesPolledStatus() = %t, want %t", got, test.want)
+			}
+		})
+	}
+}
+
 // A row from an incremental read replaces the stored row only if the read cannot have missed a stricter one.
 func TestPartial(t *testing.T) {
 	valid := Row{Key: placeholderKey, Status: statuslog.StatusValid, SpellingChecksum: 1}
