@@ -26,8 +26,11 @@ type accessSheetOutput struct {
 	Unchanged int               `json:"unchanged"` // number of rows that already have access
 }
 
+// isSpreadsheetName tells a spreadsheet from a person's name. Unlike isSpreadsheet, it accepts .txt, the
+// extension of Excel's "Unicode text", because the argument cannot be a sample.
 func isSpreadsheetName(name string) bool {
-	return slices.Contains(spreadsheetExtensions, strings.ToLower(filepath.Ext(name)))
+	extension := strings.ToLower(filepath.Ext(name))
+	return extension == ".txt" || slices.Contains(spreadsheetExtensions, extension)
 }
 
 // addOfficers grants access to all the officers in a spreadsheet or to none of them, and writes their
