@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
@@ -23,6 +24,16 @@ type SettingsStamp struct {
 	Removals trust.Digest `json:"removals,omitzero"`
 	// the settings that will take effect when the server next starts
 	Restart []string `json:"restart,omitzero"`
+}
+
+// UnusableSettingsPlaceholder is the only entry of SettingsStamp.Restart if the server has refused the
+// document's shared settings. Releases 1.2 and 1.3 exchange this text, so it must not change.
+const UnusableSettingsPlaceholder = "settings that it cannot use (see its log before you restart it)"
+
+// HasUnusableSettings reports whether the server has kept its earlier shared settings, because it cannot
+// use those of the document. Such a server may not start again once it has stopped.
+func (s SettingsStamp) HasUnusableSettings() bool {
+	return slices.Contains(s.Restart, UnusableSettingsPlaceholder)
 }
 
 // Matches reports whether two stamps name the same document and removals.
@@ -90,8 +101,8 @@ func (s *SettingsState) MismatchWarnings() (warnings []string) {
 // RestartWarnings describes the settings that are waiting for a restart, at this node and at its
 // peers. nodeName is the name of this node.
 func (s *SettingsState) RestartWarnings(nodeName string) (warnings []string) {
-	for _, p := range append([]SettingsPeer{{Name: nodeName, Has: s.InForce}}, s.Peers...) {
-		if len(p.Has.Restart) > 0 {
+	for _, p := range s.servers(nodeName) {
+		if len(p.Has.Restart) > 0 && !p.Has.HasUnusableSettings() {
 			warnings = append(
 				warnings,
 				fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")),
@@ -100,6 +111,22 @@ func (s *SettingsState) RestartWarnings(nodeName string) (warnings []string) {
 	}
 
 	return warnings
+}
+
+// UnusableWarnings is like RestartWarnings, but names the servers that cannot use the settings.
+func (s *SettingsState) UnusableWarnings(nodeName string) (warnings []string) {
+	for _, p := range s.servers(nodeName) {
+		if p.Has.HasUnusableSettings() {
+			warnings = append(warnings, fmt.Sprintf("%s cannot use the published settings, and keeps its earlier ones", p.Name))
+		}
+	}
+
+	return warnings
+}
+
+// servers returns this node and its peers.
+func (s *SettingsState) servers(nodeName string) []SettingsPeer {
+	return append([]SettingsPeer{{Name: nodeName, Has: s.InForce}}, s.Peers...)
 }
 
 // Settings are the province settings in force at a node. Only operators and mirrors may read them.

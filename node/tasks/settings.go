@@ -49,6 +49,15 @@ func (r *report) checkSettings(nodeID string, settings *api.SettingsState, isMir
 			})
 	}
 
+	for _, text := range settings.UnusableWarnings(nodeID) {
+		r.addTask(LevelProblem, "settings", text,
+			advice{
+				WhoOperator,
+				"Do not restart that server yet, because it may not start again. Its log names the setting. " +
+					"Upgrade the server first, or correct settings.yaml and run `hutong province publish`.",
+			})
+	}
+
 	for _, text := range settings.RestartWarnings(nodeID) {
 		r.addTask(LevelProblem, "restart",
 			text, advice{WhoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."})

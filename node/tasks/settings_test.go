@@ -21,6 +21,10 @@ func TestSettingsTasks(t *testing.T) {
 		"not replicated":      {func(s *api.SettingsState) { s.Replicated = false }, "settings"},
 		"restored":            {func(s *api.SettingsState) { s.Restored = 1 }, "access"},
 		"a peer must restart": {func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{"stores"} }, "restart"},
+		"a restart would stop a peer for good": {
+			func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{api.UnusableSettingsPlaceholder} },
+			"settings",
+		},
 	} {
 		stamp := api.SettingsStamp{Number: 1, Digest: trust.Digest{1}}
 		s := &api.SettingsState{

@@ -41,10 +41,6 @@ var (
 	ErrNotSaved = errors.New("cannot save the province settings")
 )
 
-// UnusableSettingsPlaceholder is the placeholder in api.SettingsStamp.Restart for shared settings
-// that Config.ApplySharedSettings has refused.
-const UnusableSettingsPlaceholder = "settings that it cannot use (see its log before you restart it)"
-
 // A Snapshot is what is in force at one time. It must not be changed.
 type Snapshot struct {
 	Document  *settings.SignedDocument // never nil; its number is 0 if there is none
@@ -270,7 +266,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 	newConfig, err := s.configFor(next.Document)
 	if err != nil {
 		s.log.Error("keeping the earlier shared settings", "error", err)
-		next.Stamp.Restart = []string{UnusableSettingsPlaceholder}
+		next.Stamp.Restart = []string{api.UnusableSettingsPlaceholder}
 		return
 	}
 

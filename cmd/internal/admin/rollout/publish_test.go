@@ -248,6 +248,12 @@ func TestPublishReportsEachNode(t *testing.T) {
 			prepare: editThird(func(s *api.NodeState) { s.Settings.InForce.Restart = []string{"records"} }),
 			want:    want{outcome: stepRemains, text: "to apply records; run `systemctl restart hutong`"},
 		},
+		"a node of an older release cannot use a setting": {
+			prepare: editThird(func(s *api.NodeState) {
+				s.Settings.InForce.Restart = []string{api.UnusableSettingsPlaceholder}
+			}),
+			want: want{outcome: stepRemains, text: "may not start again if you restart it"},
+		},
 		"a new store needs the bundle": {
 			prepare: editThird(func(s *api.NodeState) { s.Settings.InForce.Restart = []string{"stores"} }),
 			want:    want{outcome: stepRemains, text: "install its newest bundle"},

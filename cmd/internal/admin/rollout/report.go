@@ -174,6 +174,10 @@ func (r *Report) addNode(n NodeReport, stamp api.SettingsStamp, reportsBundle bo
 	mayNeedBundle := slices.Contains(stamp.Restart, "stores") // a store's token and CA file travel only in a bundle
 	switch {
 	case n.Error != "":
+	case stamp.HasUnusableSettings():
+		r.AddPending(
+			"%s cannot use the published settings, and may not start again if you restart it; its log names the setting; upgrade it first, or correct settings.yaml and publish again",
+			n.Node)
 	case mayNeedBundle && reportsBundle:
 		r.AddPending("%s needs a restart to apply %s; install its newest bundle and restart it, one machine at a time",
 			n.Node, strings.Join(stamp.Restart, ", "))
