@@ -225,8 +225,12 @@ func TestPredatesPolledStatus(t *testing.T) {
 			&Row{Status: statuslog.StatusValid, StatusChangedAt: 200, FirstSeenPass: passBeforeRead + 1},
 			false,
 		},
-		"the comparison has the later row":  {Row{Status: statuslog.StatusValid, StatusChangedAt: 300}, &polled, false},
-		"the comparison finds a revocation": {Row{Status: statuslog.StatusRevoked, StatusChangedAt: 100}, &polled, false},
+		"the comparison has the later row": {Row{Status: statuslog.StatusValid, StatusChangedAt: 300}, &polled, false},
+		"the comparison finds a revocation": {
+			Row{Status: statuslog.StatusRevoked, StatusChangedAt: 100},
+			&polled,
+			false,
+		},
 		"the comparison finds a contradiction": {
 			Row{Status: statuslog.StatusValid, StatusChangedAt: 100, Flaw: ProblemTwice},
 			&polled,
