@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
+	"runtime/debug"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -85,8 +87,19 @@ func (i *faultInjector) wrapFS(fs vfs.FS) vfs.FS {
 			return consensustest.NoFault
 		}
 
-		return i.nextFault(op.Kind + " " + digitsPattern.ReplaceAllString(op.Path, "N"))
+		kind := op.Kind + " " + digitsPattern.ReplaceAllString(op.Path, "N")
+		if kind == "sync data/" && isSavingAuditProgress() {
+			kind += " for audit.json"
+		}
+
+		return i.nextFault(kind)
 	})
+}
+
+// isSavingAuditProgress reports whether the audit is the caller. The audit runs in the background, so its
+// syncs of the data directory can come before or after the node's own.
+func isSavingAuditProgress() bool {
+	return bytes.Contains(debug.Stack(), []byte("audit.(*Auditor).saveProgress"))
 }
 
 // faultyLogStore is a Raft log whose steps fail.

@@ -35,8 +35,6 @@ func expectedReaction(kind string, n int) string {
 		return reactionContinue
 	case strings.Contains(kind, "identity.json") && n == 3, kind == "sync data/" && n == 6:
 		return reactionStopEarly // the earlier ones are Open's; this one records the cluster version
-	case kind == "sync data/" && n > 6:
-		return reactionContinue // of the audit's progress
 	}
 
 	return reactionOpenFails
@@ -63,6 +61,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 	for _, kind := range []string{
 		"store logs", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand", "truncate log",
 		"rename data/identity.json", "rename data/audit.json", "sync data/audit.json.new", "sync data/next-canary",
+		"sync data/ for audit.json",
 	} {
 		if faultless.stepCounts[kind] == 0 {
 			t.Errorf("a whole run has no step %q: the test shows nothing of it", kind)
