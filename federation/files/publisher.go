@@ -91,8 +91,8 @@ type Publisher struct {
 
 	mu        sync.Mutex
 	revisions []*revision   // consecutive; never changed in place
+	changedCh chan struct{} // closed and replaced after each change of revisions
 	scanErr   error         // why the last scan of the registry failed
-	changedCh chan struct{} // closed and replaced after each change of the fields above
 
 	currentScan    registryScan  // the newest scan, which may be in progress; guarded by mu
 	nextScanDoneCh chan struct{} // the done channel of the next scan; guarded by mu
@@ -201,11 +201,11 @@ func (p *Publisher) beginScan() registryScan {
 // awaitScan waits until Run has scanned the registry in its current state or a later one. Otherwise
 // a reader that asks right after a change would get a pointer to the previous state. Requests do
 // not start scans of their own, so they add no work and wait for about deltaInterval at most.
-// awaitScan returns ErrNotReady if the wait ends first. Run must have begun its first scan.
+// awaitScan returns ErrNotReady if the wait ends first.
 func (p *Publisher) awaitScan(ctx context.Context) error {
 	p.mu.Lock()
 	done := p.currentScan.done
-	if isClosed(p.currentScan.registryChangedCh) {
+	if done == nil || isClosed(p.currentScan.registryChangedCh) {
 		done = p.nextScanDoneCh
 	}
 
@@ -256,7 +256,8 @@ func (p *Publisher) publishRevision(prev, current *registryState) {
 	defer p.mu.Unlock()
 
 	p.revisions = append(revisions[firstRetained:len(revisions):len(revisions)], newRevision)
-	p.notifyChanged()
+	close(p.changedCh)
+	p.changedCh = make(chan struct{})
 }
 
 func (p *Publisher) newManifest(rev *revision) *mirrorfile.Manifest {
@@ -277,15 +278,6 @@ func (p *Publisher) setScanErr(err error) {
 	}
 
 	p.scanErr = err
-	if err != nil && len(p.revisions) == 0 {
-		p.notifyChanged()
-	}
-}
-
-// notifyChanged wakes all waiting requests. The caller holds mu.
-func (p *Publisher) notifyChanged() {
-	close(p.changedCh)
-	p.changedCh = make(chan struct{})
 }
 
 func (p *Publisher) snapshot() (revisions []*revision, changedCh <-chan struct{}, scanErr error) {
@@ -294,41 +286,51 @@ func (p *Publisher) snapshot() (revisions []*revision, changedCh <-chan struct{}
 	return p.revisions, p.changedCh, p.scanErr
 }
 
-// awaitRevision waits until the revision with the given number exists, and returns all retained
-// editions.
-func (p *Publisher) awaitRevision(ctx context.Context, number uint64) ([]*revision, error) {
-	p.signalFirstFetch()
-	wait := deltaWaitTimeout
-	if number == 0 { // the first revision, which may take long
-		wait = stateWaitTimeout
+// awaitFirstRevision returns nil if there is a revision, or if a scan of the current registry
+// produces one. The failure of an earlier scan does not count, because the node may have caught up
+// since then.
+func (p *Publisher) awaitFirstRevision(ctx context.Context) error {
+	if revisions, _, _ := p.snapshot(); len(revisions) > 0 {
+		return nil
 	}
 
-	for timeoutCh := time.After(wait); ; {
-		revisions, changedCh, scanErr := p.snapshot()
-		switch {
-		case len(revisions) == 0 && scanErr != nil:
-			return nil, fmt.Errorf("%w: %v", ErrNotReady, scanErr)
-		case len(revisions) == 0:
-		case number <= revisions[len(revisions)-1].number:
+	p.signalFirstFetch()
+	if err := p.awaitScan(ctx); err != nil {
+		return err
+	}
+
+	if revisions, _, scanErr := p.snapshot(); len(revisions) == 0 {
+		return fmt.Errorf("%w: %v", ErrNotReady, scanErr)
+	}
+
+	return nil
+}
+
+// awaitRevision waits until the revision with the given number exists, and returns all retained
+// revisions.
+func (p *Publisher) awaitRevision(ctx context.Context, number uint64) ([]*revision, error) {
+	if err := p.awaitFirstRevision(ctx); err != nil {
+		return nil, err
+	}
+
+	for timeoutCh := time.After(deltaWaitTimeout); ; {
+		revisions, changedCh, _ := p.snapshot()
+		switch newest := revisions[len(revisions)-1].number; {
+		case number <= newest:
 			return revisions, nil
-		case number > revisions[len(revisions)-1].number+1:
+		case number > newest+1:
 			return nil, ErrMissing
 		}
 
 		select {
 		case <-changedCh:
-			continue
 		case <-p.stoppedCh:
 			return nil, ErrNotReady
 		case <-timeoutCh:
+			return nil, ErrNoNewDelta
 		case <-ctx.Done():
+			return nil, ErrNoNewDelta
 		}
-
-		if len(revisions) == 0 {
-			return nil, ErrNotReady
-		}
-
-		return nil, ErrNoNewDelta
 	}
 }
 

@@ -1,6 +1,7 @@
 package publish_test
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -166,4 +167,19 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	if f.Status().Upstreams[0].RemoteTime.IsZero() {
 		t.Error("Status().Upstreams[0].RemoteTime is not set")
 	}
+}
+
+// Mirrors keep polling a node that restarts, so its first scan often finds a registry that is not ready.
+func TestPublisherServesAsSoonAsRegistryIsReady(t *testing.T) {
+	withTwoProvinces(t, func(t *testing.T, w *world) {
+		mirror := w.newMirror()
+		if _, err := mirror.publisher.Fetch(t.Context(), mirrorfile.PointerName); !errors.Is(err, files.ErrNotReady) {
+			t.Fatalf("Fetch without a national list: error = %v, want %v", err, files.ErrNotReady)
+		}
+
+		w.assertNoError(mirror.AcceptNationalLists(t.Context(), w.RawNationalLists()))
+		if _, err := mirror.publisher.Fetch(t.Context(), mirrorfile.PointerName); err != nil {
+			t.Errorf("Fetch right after the first national list: error = %v, want nil", err)
+		}
+	})
 }
