@@ -192,13 +192,14 @@ func readLastRelease(t *testing.T) pastRelease {
 	return pastRelease{line[1], line[2]}
 }
 
-// buildOld builds the commit that lastRelease names.
-func buildOld(t *testing.T) string { return buildRelease(t, readLastRelease(t)) }
+// buildOld builds the last release that has only cluster version 1 and format 1.
+func buildOld(t *testing.T) string {
+	return buildRelease(t, formatOneReleases[len(formatOneReleases)-1])
+}
 
-// buildPastReleases builds formatOneReleases and, if it is not among them, the last release. It
-// returns the programs oldest first.
+// buildPastReleases builds formatOneReleases and the last release. It returns the programs oldest first.
 func buildPastReleases(t *testing.T) (programs []string) {
-	for _, r := range slices.Compact(slices.Concat(formatOneReleases, []pastRelease{readLastRelease(t)})) {
+	for _, r := range slices.Concat(formatOneReleases, []pastRelease{readLastRelease(t)}) {
 		programs = append(programs, buildRelease(t, r))
 	}
 

@@ -34,12 +34,12 @@ type upgrade struct {
 	t   *testing.T
 	dir string // the working directory of all commands
 
-	pastReleases    []string // the programs of buildPastReleases
-	lastOfFormatOne string   // the program of the last release that cannot read format 2
-	old             string   // the program of the last release
-	candidate       string   // the program of this source
-	later           string   // the program of this source with laterEdits
-	readers         []string // the programs whose commands assertReleasesAgree compares, oldest first
+	pastReleases []string // the programs of buildPastReleases
+	old          string   // the program of the last release that has only cluster version 1 and format 1
+	last         string   // the program of the release that lastRelease names
+	candidate    string   // the program of this source
+	later        string   // the program of this source with laterEdits
+	readers      []string // the programs whose commands assertReleasesAgree compares, oldest first
 
 	shanghai         *localnet.Cluster
 	zhejiang, mirror *localnet.Node
@@ -63,8 +63,8 @@ func startOldFederation(t *testing.T) *upgrade {
 		logOffsets: map[*localnet.Node]int64{},
 	}
 	u.pastReleases = buildPastReleases(t)
-	u.lastOfFormatOne = u.pastReleases[len(formatOneReleases)-1]
-	u.old = u.pastReleases[len(u.pastReleases)-1]
+	u.old = u.pastReleases[len(formatOneReleases)-1]
+	u.last = u.pastReleases[len(u.pastReleases)-1]
 	u.candidate = buildCandidate(t)
 	u.readers = []string{u.old, u.candidate}
 	u.later = buildLater(t)
@@ -79,8 +79,7 @@ func startOldFederation(t *testing.T) *upgrade {
 		return u.runLine(u.old, line)
 	}
 
-	// Later releases would start with format 2, which 1.0.0 cannot read.
-	u.runLine(u.lastOfFormatOne, "national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
+	runOld("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
 	runOld("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 3)))
 	runOld("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 1)))
 	u.writeFile("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))

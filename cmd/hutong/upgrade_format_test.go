@@ -47,7 +47,7 @@ func (u *upgrade) waitUntilZhejiangReceivesAll() {
 // At each step, `national set format 2` must name exactly the provinces that are not ready. Zhejiang
 // has only one node, so these restarts cannot happen under load.
 func (u *upgrade) upgradeUntilFormatCanBeRaised() {
-	u.restart(u.mirror, u.lastOfFormatOne)
+	u.restart(u.mirror, u.old)
 	u.waitForFormatBlockers("310000 reads 1, 330000 reads 1")
 	u.restart(u.mirror, u.candidate)
 	u.waitForFormatBlockers("330000 reads 1")
@@ -64,7 +64,7 @@ func (u *upgrade) upgradeUntilFormatCanBeRaised() {
 	}
 
 	// Zhejiang never hears from Shanghai's mirror, but must know about it too.
-	u.restart(u.mirror, u.lastOfFormatOne)
+	u.restart(u.mirror, u.old)
 	u.waitForFormatBlockers("310000 reads 1")
 	u.restart(u.mirror, u.candidate)
 	u.waitForFormatBlockers("")
@@ -160,7 +160,7 @@ func (u *upgrade) assertFormatOneReleaseLosesNothing(assertRefuses func(*localne
 	u.makeLeader(leader)
 	for _, n := range []*localnet.Node{u.shanghai.Nodes[1], u.zhejiang} {
 		u.must(n.Stop())
-		u.start(n, u.lastOfFormatOne)
+		u.start(n, u.old)
 		u.revoke(u.candidate, "police", leader)
 		assertRefuses(n)
 		u.start(n, u.candidate)
@@ -168,11 +168,11 @@ func (u *upgrade) assertFormatOneReleaseLosesNothing(assertRefuses func(*localne
 	}
 
 	u.must(u.mirror.Stop())
-	u.assertAsksForUpgrade(u.mirror, u.lastOfFormatOne)
+	u.assertAsksForUpgrade(u.mirror, u.old)
 	u.start(u.mirror, u.candidate)
 	u.waitFor("readiness", u.mirror.CheckReady)
 
-	u.assertReleasesAgree("after starting "+filepath.Base(u.lastOfFormatOne)+" under format 2", u.candidate)
+	u.assertReleasesAgree("after starting "+filepath.Base(u.old)+" under format 2", u.candidate)
 }
 
 // assertGivesNoVerdicts checks that n asks for an upgrade instead of judging any credential, and

@@ -18,19 +18,17 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestRollingUpgrade follows docs/operate/nodes.md in a province that the last release has filled
-// with data. A second province runs 1.0.0 until the coordinator wants to raise the format. After
-// each step, the commands of two releases must get the same verdicts from all servers. The second
-// argument of assertReleasesAgree is the program that publishes new lists for that comparison.
+// TestRollingUpgrade follows docs/operate/nodes.md in a province that 1.2.0 has filled with data, and
+// repeats the upgrade from the last release at the end. A second province runs 1.0.0 until the
+// coordinator wants to raise the format. After each step, the commands of two releases must get the
+// same verdicts from all servers. The second argument of assertReleasesAgree is the program that
+// publishes new lists for that comparison.
 func TestRollingUpgrade(t *testing.T) {
 	u := startOldFederation(t)
 	u.writeProvinceData()
 	u.assertReleasesAgree("before the upgrade", u.old)
 
-	// An upgrade begins with the nodes.
-	u.switchNodesUnderLoad(u.candidate)
-	u.restart(u.mirror, u.candidate)
-	u.switchConnector(u.candidate)
+	u.upgradeProvince()
 	u.enrol(u.candidate, "tourism", trusttest.AuthorityCode("310000", 14), "--interval 0")
 	u.issue(u.old, "tourism")
 	u.recordUsage(u.candidate)
@@ -40,10 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.assertOldReleaseReadsMirrorFiles()
 	u.installBundles(u.candidate, u.old)
 
-	// A rollback ends with the nodes.
-	u.switchConnector(u.old)
-	u.restart(u.mirror, u.old)
-	u.switchNodesUnderLoad(u.old)
+	u.rollBackProvince(u.old)
 	u.recordUsage(u.old)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the rollback", u.old)
@@ -61,12 +56,47 @@ func TestRollingUpgrade(t *testing.T) {
 	u.restoreOldBackup(u.candidate)
 	u.assertReleasesAgree("after restoring the old backup", u.candidate)
 
-	// Format 2 comes last, because 1.2.0 cannot run under it.
+	// Format 2 comes late, because 1.2.0 cannot run under it.
 	u.upgradeUntilFormatCanBeRaised()
 	u.raiseFormatUnderLoad()
 	u.assertFormatOneReleaseLosesNothing(u.assertGivesNoVerdicts)
 	u.listSingleSignerUnderLoad()
 	u.assertFormatOneReleaseLosesNothing(u.assertDoesNotStart)
+
+	u.assertUpgradeFromLastReleaseCanBeUndone()
+}
+
+// upgradeProvince takes Shanghai to the candidate, beginning with its nodes.
+func (u *upgrade) upgradeProvince() {
+	u.switchNodesUnderLoad(u.candidate)
+	u.restart(u.mirror, u.candidate)
+	u.switchConnector(u.candidate)
+}
+
+// rollBackProvince takes Shanghai back to program, ending with its nodes.
+func (u *upgrade) rollBackProvince(program string) {
+	u.switchConnector(program)
+	u.restart(u.mirror, program)
+	u.switchNodesUnderLoad(program)
+}
+
+// assertUpgradeFromLastReleaseCanBeUndone puts Shanghai on the last release and finalizes that release's
+// cluster version. It then upgrades the province to the candidate, and rolls it back.
+func (u *upgrade) assertUpgradeFromLastReleaseCanBeUndone() {
+	u.readers = []string{u.last, u.candidate}
+	u.rollBackProvince(u.last)
+	u.waitFor("the last release's version", func(ctx context.Context) error { return u.finalize(ctx, u.last) })
+	for _, n := range u.shanghai.Nodes {
+		u.waitForConversion(n)
+	}
+
+	u.upgradeProvince()
+	u.assertReleasesAgree("after the upgrade from the last release", u.candidate)
+	u.installBundles(u.candidate, u.last)
+
+	u.rollBackProvince(u.last)
+	u.waitForAudits()
+	u.assertReleasesAgree("after the rollback to the last release", u.last)
 }
 
 // switchNodesUnderLoad restarts Shanghai's nodes with program, one at a time.

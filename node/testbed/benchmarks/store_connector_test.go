@@ -1,4 +1,4 @@
-//go:build release && !baseline
+//go:build release
 
 package benchmarks
 
