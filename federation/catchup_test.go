@@ -118,8 +118,10 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 			slices.Reverse(m.Leaves)
 		}))
 		respondWith(w.at[fujian], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+			// Fujian dies before its third response. If it could keep serving while it shuts down, it
+			// might send the whole log before a liar is asked.
 			if answers.Add(1) == 3 {
-				go func() { _ = w.at[fujian].host.Close() }()
+				_ = w.at[fujian].host.Close()
 			}
 
 			return w.origin.honestLogResponse(q)
