@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -26,7 +25,7 @@ var sentFilePattern = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \
 // Access control also applies to cached files.
 func TestMirrorsShareTheCache(t *testing.T) {
 	const mirrorCount = 3
-	f := startNodes(t, 1, config.Rate{})
+	f := startNodes(t, 1)
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()

@@ -47,7 +47,7 @@ const (
 	strangerIP         = "127.0.0.9"
 )
 
-func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
+func startNodes(t *testing.T, nodes int) *nodetest.Federation {
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
 		UseSockets: true,
 		Dir:        t.TempDir(),
@@ -58,7 +58,6 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 			Configure: func(c *config.Config) {
 				c.API.TrustedProxies = []string{"127.0.0.1/32"}
 				c.API.Allow = []string{"127.0.0.0/30"}
-				c.API.Rate = rate
 				c.API.Followers = &[]string{"127.0.0.1/32"}
 			},
 		}},
@@ -156,7 +155,7 @@ func assertAllLinesValid(t *testing.T, responses io.ReadCloser, lines int) {
 // The API of three nodes works behind nginx, both at the root and under a path. The nodes allow the
 // workstations' addresses, but not the stranger's.
 func TestBehindNginx(t *testing.T) {
-	f := startNodes(t, 3, config.Rate{})
+	f := startNodes(t, 3)
 	ctx := t.Context()
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
@@ -350,8 +349,19 @@ func TestBehindNginx(t *testing.T) {
 // Each client has one rate limit, whatever it sends in X-Forwarded-For and however many nodes there
 // are.
 func TestRateLimitBehindNginx(t *testing.T) {
-	const burst = 200 // the start of the nodes uses that of 127.0.0.1
-	nginx := startNginx(t, startNodes(t, 2, config.Rate{PerSecond: 0.0001, Burst: burst}), "/hutong")
+	const burst = 200
+	f := startNodes(t, 2)
+
+	// The limit is set after the start, because polling for a leader during a slow election would
+	// exhaust it.
+	for _, n := range f.Nodes() {
+		n.Config.API.Rate = config.Rate{PerSecond: 0.0001, Burst: burst}
+		if err := n.PublishSettings(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	nginx := startNginx(t, f, "/hutong")
 	c := nginx.httpClientFrom(workstationIP)
 	served := 0
 	for i := range burst + 10 {
