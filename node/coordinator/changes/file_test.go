@@ -87,6 +87,19 @@ func TestUnsavedEntriesAreShown(t *testing.T) {
 	assertWholeHistory(t, w, 3)
 }
 
+// A new list is written to the file before its warnings reach the summary. Until they do, the history
+// must not show the list, because it would appear to have no warnings.
+func TestHistoryIsNotAheadOfTheWarnings(t *testing.T) {
+	w := restartWatcher(t.TempDir())
+	saveLists(w, 2)
+	next := withNextList(w.recordOf(fileTestProvince))
+	saved := trusttest.Must(w.saveRecord(fileTestProvince, next))
+	assertWholeHistory(t, w, 2)
+
+	w.recordsByMember[fileTestProvince] = saved
+	assertWholeHistory(t, w, 3)
+}
+
 // Release 1.2 decodes the first JSON value strictly, and writes only that.
 func TestHistorySurvivesARollback(t *testing.T) {
 	w := restartWatcher(t.TempDir())
