@@ -56,8 +56,11 @@ var (
 	StatusNotCovered = statusUnknown.addFinding("status-not-covered", StepStatus, "所查询的时间不在状态日志的记录范围内",
 		"The status log does not cover the requested time.")
 	LicenceNotListed = statusUnknown.addFinding("licence-not-listed", StepStatus,
-		"签发机关实行全量登记，但尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
-		"The issuing authority lists all its licences, but has not listed this one. The licence may simply be new, or it may no longer be in force.")
+		"签发机关尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
+		"The issuing authority has not listed this licence. The licence may simply be new, or it may no longer be in force.")
+	ExpiryUnknown = statusUnknown.addFinding("expiry-unknown", StepStatus,
+		"文件和签发机关均未提供可核验的有效期截止日期，证照可能已经过期；请查看证面日期",
+		"Neither the file nor its issuing authority provides an expiry date that can be checked, so the licence may have expired. Read the date on the page.")
 	StatusSubjectMissing = statusUnknown.addFinding("status-subject-missing", StepStatus, "证照缺少用于查询状态的标识",
 		"The credential has no handle or identifier for looking up its status.")
 	HandleMismatch = statusUnknown.addFinding("handle-mismatch", StepStatus, "证照的状态编号与其证照标识不符",

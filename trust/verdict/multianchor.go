@@ -25,8 +25,10 @@ func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 		})
 
 		otherVerdicts := slices.DeleteFunc(judgeUnderEachSigner(otherSigners, j.judgeUnderSigner), hasNoFileStatus)
-		verdicts = dropVerdictsWithoutFileStatus(append(verdicts, otherVerdicts...))
+		verdicts = append(verdicts, otherVerdicts...)
 	}
+
+	verdicts = dropSilentVerdicts(verdicts)
 
 	firstVerdict := verdicts[0]
 	resultsAgree := true
@@ -61,7 +63,8 @@ func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 	}
 
 	for _, v := range verdicts[1:] {
-		firstVerdict.mergeProblems(v.Reasons, "under another anchor with the same key: %s", FileStatusNotStated)
+		firstVerdict.mergeProblems(v.Reasons, "under another anchor with the same key: %s", silentFindings...)
+		firstVerdict.hasPositiveCoverage = firstVerdict.hasPositiveCoverage || v.hasPositiveCoverage
 	}
 
 	if !hasSingleIssuer {
@@ -113,14 +116,31 @@ func (j *judgement) preferGranted(signers []signer) (grantedSigners []signer) {
 // the file nor stated a status against it.
 func hasNoFileStatus(v *Verdict) bool { return v.HasFinding(FileStatusNotStated) }
 
-// dropVerdictsWithoutFileStatus drops the verdicts of the authorities that have stated nothing
-// about a bare file, provided that some authority has made a statement. A revoked certificate may
-// be known in only one province. A verdict with an additional finding is therefore never dropped in
-// favour of another province's verdict that is valid, or that a later signature could make valid by
-// covering more. Such a verdict is placed last.
-func dropVerdictsWithoutFileStatus(verdicts []*Verdict) []*Verdict {
-	keptVerdicts := slices.DeleteFunc(slices.Clone(verdicts), hasNoFileStatus)
+// silentFindings say that an authority has stated nothing about a file or a licence.
+var silentFindings = []Finding{FileStatusNotStated, LicenceNotListed}
+
+// isSilent reports whether the authority of a verdict has stated nothing about the file, about the
+// licence, or against a lower version of it.
+func isSilent(v *Verdict) bool {
+	return slices.ContainsFunc(silentFindings, v.HasFinding) && !v.HasFinding(VersionNotStated)
+}
+
+// isStated reports whether a verdict rests on a statement of its authority. A licence without events
+// may also pass, if that authority has no positive coverage.
+func isStated(v *Verdict) bool { return v.Evidence.Log != nil && v.Evidence.Log.Position != nil }
+
+// dropSilentVerdicts drops the verdicts of the authorities that have stated nothing, provided that
+// some authority has made a statement. A revoked certificate may be known in only one province. A
+// verdict with an additional finding is therefore never dropped in favour of another province's
+// verdict that is valid, or that a later signature could make valid by covering more. Such a verdict
+// is placed last.
+func dropSilentVerdicts(verdicts []*Verdict) []*Verdict {
+	keptVerdicts := slices.DeleteFunc(slices.Clone(verdicts), isSilent)
 	if len(keptVerdicts) == 0 {
+		return verdicts
+	}
+
+	if !slices.ContainsFunc(verdicts, hasNoFileStatus) && !slices.ContainsFunc(keptVerdicts, isStated) {
 		return verdicts
 	}
 
@@ -132,10 +152,10 @@ func dropVerdictsWithoutFileStatus(verdicts []*Verdict) []*Verdict {
 		return keptVerdicts
 	}
 
-	isOtherProblem := func(r Reason) bool { return r.Finding != FileStatusNotStated }
+	isOtherProblem := func(r Reason) bool { return !slices.Contains(silentFindings, r.Finding) }
 	for _, v := range verdicts {
 		hasOtherProblem := slices.ContainsFunc(v.problemsNotIn(firstVerdict), isOtherProblem)
-		if hasNoFileStatus(v) && hasOtherProblem && v.Issuer.Province != firstVerdict.Issuer.Province {
+		if isSilent(v) && hasOtherProblem && v.Issuer.Province != firstVerdict.Issuer.Province {
 			keptVerdicts = append(keptVerdicts, v)
 		}
 	}

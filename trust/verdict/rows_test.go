@@ -53,6 +53,7 @@ var verdictTables = map[string][]verdictCase{
 	"transfer":           transferRows,
 	"issuer heartbeats":  heartbeatRows,
 	"coverage":           coverageRows,
+	"listings":           listingRows(),
 	"freshness":          freshnessRows,
 	"clock":              clockRows,
 	"demands":            requirementRows,

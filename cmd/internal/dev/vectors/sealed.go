@@ -103,6 +103,14 @@ func sealedOFDs() []definition {
 	withEvent := func(e statuslog.Event) func(*scenario) {
 		return showLicence(func(s *scenario, _ ofdtest.Files) { s.log(e) })
 	}
+	// listed shows a licence that is listed with an expiry date, which may be zero.
+	listed := func(positiveSince, expiresAt trust.Time, metadata ...string) func(*scenario) {
+		return showLicence(func(s *scenario, _ ofdtest.Files) {
+			s.anchor().StatusCoverage.PositiveSince = positiveSince
+			listing := identifierEvent(newSubjectKey, defaultIdentifier, statusValid, statuslog.MinEffectiveTime)
+			s.log(withExpiry(expiresAt, listing))
+		}, metadata...)
+	}
 	withSealStatus := func(status statuslog.Status, since trust.Time) func(*scenario) {
 		event := eventAbout(statuslog.KindSeal, subjectOfSeal(sealCode), status, since)
 		return showLicence(func(s *scenario, _ ofdtest.Files) { s.log(event) }, "有效期截止日期", "长期")
@@ -190,6 +198,14 @@ func sealedOFDs() []definition {
 				)
 			}),
 		),
+		refused("V12-ofd-positive-undated", "positiveSince is now, and neither the file nor its listing has a date.",
+			wantUnknown("status-unknown", listed(start, 0))),
+		passes("V12-ofd-positive-undated-later", "As in V12-ofd-positive-undated, but positiveSince is a second later.",
+			wantNote("expiry-not-stated", listed(start+1, 0))),
+		passes("V12-ofd-positive-dated-listing", "As in V12-ofd-positive-undated, but the listing has an expiry date.",
+			wantValid(listed(start, start+day))),
+		passes("V12-ofd-positive-permanent-file", "As in V12-ofd-positive-undated, but the file says that it is permanent.",
+			wantValid(listed(start, 0, "有效期截止日期", "长期"))),
 		refused("V12-ofd-unaffirmed", "The file has no identifier, and the log does not affirm it.",
 			wantUnknown("file-status-not-stated", func(s *scenario) { s.showOFD(s.listedSigner()) })),
 		passes("V13-ofd-seal-ended-later", "The seal was cancelled after the sealing.",
@@ -279,6 +295,10 @@ func sealedPDFs() []definition {
 				s.log(linked, dayEvent(statusSuspended, 8))
 			})),
 		),
+		refused("V12-pdf-positive-undated", "positiveSince is now, and the affirmation has no expiry date.",
+			wantUnknown("status-unknown", showAffirmed(func(s *scenario, _ trust.Subject) {
+				s.anchor().StatusCoverage.PositiveSince = start
+			}))),
 		refused("V12-pdf-unaffirmed", "The log does not affirm the PDF.",
 			wantUnknown("file-status-not-stated", func(s *scenario) {
 				s.showPDF(s.prepareSeal("PDF", s.listedSigner()))
