@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
@@ -36,6 +37,29 @@ func TestPublishSignsWhatTheDraftChanges(t *testing.T) {
 	f.assertCommand(cli.ExitOK, publishDraft, "key compromised since")
 	f.assertListInForce(wantList{number: 3, police: list.Withdrawn})
 	f.assertCommand(cli.ExitOK, "show --dir sh", "The draft is in force")
+}
+
+// The police was enrolled when listing was optional. The next `province publish` sets the day from which
+// it must list its licences, and later runs keep that day.
+func TestPublishSchedulesListing(t *testing.T) {
+	f := newFakeCluster(t, oneOfficer)
+	trustList := trusttest.Must(province.Load("sh")).TrustList
+	for i := range trustList.Draft.Anchors {
+		trustList.Draft.Anchors[i].StatusCoverage.PositiveSince = 0
+	}
+
+	if err := trustList.SetApprovalThreshold(0, cli.Now()); err != nil { // saves the draft
+		t.Fatal(err)
+	}
+
+	earliestStart := cli.Now() + 32*trusttest.Day
+	f.assertCommand(cli.ExitOK, publishDraft, "has not listed is indeterminate")
+	published := trusttest.Must(province.Load("sh")).TrustList.LastPublished()
+	if got := list.PositiveSince(published.Anchors, policeCode); got < earliestStart || got > cli.Now()+32*trusttest.Day {
+		t.Errorf("PositiveSince(police) = %s, want 32 days from now", got)
+	}
+
+	f.assertCommand(cli.ExitOK, publishDraft, "only the dates change")
 }
 
 // A mistake in settings.yaml must not delay an urgent withdrawal. `province publish` reports the
@@ -255,7 +279,6 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		r.Authority = policeCode
 		r.Types = []string{otherType}
 		r.Formats = []string{"HT1"}
-		r.StatusCoverage = list.CoverageLog
 		return r
 	}
 	good := newRow("上海市公安局", withConsent)

@@ -2,10 +2,10 @@
 // judges sample credentials under the draft and under the list in force, and reports the
 // difference.
 //
-// It runs the real verification steps, but assumes that nothing is revoked and that all data is
-// fresh. Its outcomes are therefore not verdicts, and are named differently so that nobody mistakes
-// them for verdicts. Nothing about a credential's holder leaves the package. The package needs no
-// key, writes nothing and does not use the network.
+// It runs the real verification steps, but assumes that every licence is listed, that nothing is
+// revoked and that all data is fresh. Its outcomes are therefore not verdicts, and are named
+// differently so that nobody mistakes them for verdicts. Nothing about a credential's holder leaves
+// the package. The package needs no key, writes nothing and does not use the network.
 package dryrun
 
 import (

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An Outcome is how a sample fares under one list if nothing has been revoked. It is not the result
-// of a verdict.
+// An Outcome is how a sample fares under one list if its authority has listed it as in force. It is
+// not the result of a verdict.
 type Outcome string
 
 // The outcomes.

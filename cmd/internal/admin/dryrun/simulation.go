@@ -21,7 +21,7 @@ import (
 )
 
 // A simulation is a registry in which one trust list is in force and fresh, the lists of other
-// provinces are empty, and no status has ever changed. It is safe for concurrent use.
+// provinces are empty, and every licence is listed and in force. It is safe for concurrent use.
 type simulation struct {
 	view      *registry.View
 	trustList *list.Evaluated
@@ -42,7 +42,8 @@ func newSimulation(nationalList *national.Document, trustList *list.Document, no
 
 		provinceList.NextUpdate = now
 		provinceList.Anchors = slices.Clone(provinceList.Anchors)
-		for i := range provinceList.Anchors { // assume that issuer heartbeats and CRLs arrive
+		for i := range provinceList.Anchors { // assume that listings, issuer heartbeats and CRLs arrive
+			provinceList.Anchors[i].StatusCoverage.PositiveSince = 0
 			provinceList.Anchors[i].StatusCoverage.Interval = 0
 			provinceList.Anchors[i].CRLs = nil
 		}

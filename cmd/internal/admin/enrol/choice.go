@@ -86,7 +86,6 @@ func (c *Choice) addPick(pick Pick, rowsByAnchor map[renewalID]*Row) {
 	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 	first.Types = union(first.Types, row.Types)
 	first.Formats = union(first.Formats, row.Formats)
-	first.PositiveCoverage = first.PositiveCoverage || row.PositiveCoverage
 	c.rowsByNumber[row.Number] = first
 }
 
@@ -177,8 +176,8 @@ func (c *Choice) isOfNewAuthority(row *Row) bool {
 	return row.HasOpenAuthority() && c.menu.ListedName(row.Authority) == ""
 }
 
-// MarkManual removes the heartbeat interval and positive coverage from the new authorities of the named
-// signers. Each name is resolved by Menu.Find. If one matches entries but no chosen signer of a
+// MarkManual removes the heartbeat interval from the new authorities of the named signers.
+// Each name is resolved by Menu.Find. If one matches entries but no chosen signer of a
 // new authority, MarkManual returns an error and changes nothing.
 func (c *Choice) MarkManual(names []string) error {
 	isManual := map[string]bool{} // by credit code
@@ -204,7 +203,6 @@ func (c *Choice) MarkManual(names []string) error {
 	for _, row := range c.Rows {
 		if isManual[row.Authority] {
 			row.HeartbeatInterval = 0
-			row.PositiveCoverage = false
 		}
 	}
 

@@ -75,7 +75,6 @@ func (b *rowBuilder) extendSuccessors() (extensions []extension) {
 func (b *rowBuilder) addListedRow(signer *province.ListedSigner) *Row {
 	row := &Row{}
 	row.Certificate = signer.Certificate
-	row.PositiveCoverage = !signer.StatusCoverage.PositiveSince.IsZero()
 	row.copyTermsFrom(signer.Anchor)
 	b.appendRow(row)
 	return row

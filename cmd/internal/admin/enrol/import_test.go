@@ -204,22 +204,15 @@ func TestOpenSSLIssuesACRL(t *testing.T) {
 	}
 }
 
-// With positive coverage, a licence is valid only if its authority has listed it. Discovery
-// proposes this for licences but not for identity cards. It starts with the import, unless the
-// authority sends no heartbeats.
+// A licence is valid only if its authority has listed it. That starts with the import, also for
+// identity cards and for an authority without a connector.
 func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 	w := newWorld(t)
 	police := w.Issue(pkitest.Profile{Name: "示例", Code: w.CreditCode("11", 7)})
 	w.writeLicence("card", pkitest.Licence{Signer: police, Type: "11100000000013127D001"})
 	_, rows := w.discover()
 	first, second := w.Authorities[0], w.Authorities[1]
-	if !w.findRow(rows, first).PositiveCoverage {
-		t.Fatal("positive coverage is not proposed for licences")
-	}
-
-	if w.findRow(rows, police).PositiveCoverage {
-		t.Fatal("positive coverage is proposed for identity cards")
-	}
+	w.findRow(rows, police).HasConsent = true
 
 	// The operator knows that the second authority has no connector.
 	w.findRow(rows, second).HeartbeatInterval = 0
@@ -231,20 +224,17 @@ func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
 	positiveSince := func(code string) trust.Time {
 		return list.PositiveSince(w.province.TrustList.Draft.Anchors, code)
 	}
+	for _, code := range []string{first.Code, second.Code, police.Code} {
+		if since := positiveSince(code); since < startsAt || since > now() {
+			t.Errorf("positive coverage of %s starts at %s, want at once", code, since)
+		}
+	}
+
+	// A new certificate takes the authority's start.
 	since := positiveSince(first.Code)
-	if since > now() {
-		t.Errorf("positive coverage starts at %s, want at once", since)
-	}
-
-	if since < startsAt || !positiveSince(second.Code).IsZero() {
-		t.Fatalf("positiveSince = %s and %s, want %s and zero", since, positiveSince(second.Code), startsAt)
-	}
-
-	// A new certificate inherits the authority's setting, whatever its row says.
 	next := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code})
 	w.writeLicence("next", pkitest.Licence{Signer: next})
 	_, rows = w.discover()
-	w.findRow(rows, next).PositiveCoverage = false
 	w.findRow(rows, next).HasConsent = true
 	if _, _, err := w.importViaSheet(rows); err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ func (w *renewalWorld) listSingleSigner(signer ofdtest.Identity) {
 		Name:        "专利局",
 		Authority:   taxCode,
 		AllowSingle: true,
-		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}, StatusSigner: list.SignerOperator},
 	})
 }
 
@@ -299,7 +299,7 @@ func TestFindEntries(t *testing.T) {
 }
 
 // The coordinator has removed the root of the listed bureau, perhaps after a compromise.
-func TestSignerOfARemovedRootNeedsForce(t *testing.T) {
+func TestSignerOfARemovedRootIsRefused(t *testing.T) {
 	w := newRenewalWorld(t, bureauCode)
 	w.setGrantForSingleSigners(true)
 	w.removeRoot()
@@ -307,12 +307,10 @@ func TestSignerOfARemovedRootNeedsForce(t *testing.T) {
 	menu := w.newMenu()
 	assertContains(t, remarks(menu.Entries[0]), "its root is not in the national list")
 
-	_, err := choose(menu, "1").Plan(w.province.TrustList, now())
-	assertContains(t, fmt.Sprint(err), "its root is not in the national list")
-
 	choice := choose(menu, "1")
-	choice.ForcePicks()
-	assertEqual(t, "enrolled by force", w.plannedNames(choice), "示例局")
+	choice.ForcePicks() // it makes no difference
+	_, err := choice.Plan(w.province.TrustList, now())
+	assertContains(t, fmt.Sprint(err), "its root is not in the national list")
 }
 
 func TestSealMakerThatCannotBeListedIsLeftOut(t *testing.T) {
@@ -400,7 +398,6 @@ func TestMarkManual(t *testing.T) {
 
 		tax := w.rowOf(choice.Rows, signers["tax"])
 		assertEqual(t, name+": the tax office is manual", tax.HeartbeatInterval == 0, name == "tax")
-		assertEqual(t, name+": its positive coverage", tax.PositiveCoverage, name != "tax")
 		assertEqual(t, name+": the other's interval", w.rowOf(choice.Rows, signers["health"]).HeartbeatInterval, 900)
 	}
 }

@@ -67,7 +67,6 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 		}
 	}
 
-	s.proposePositiveCoverage(keyDir.TrustList, rowsBySigner)
 	for _, cert := range s.certificates {
 		isSameCert := func(root *certs.Certificate) bool { return root.Digest() == cert.Digest() }
 		if cert.IsCA && !slices.ContainsFunc(keyDir.NationalList.Roots, isSameCert) {
@@ -181,43 +180,6 @@ func compareSigners(a, b signerID) int {
 		cmp.Compare(a.role, b.role),
 		cmp.Compare(a.authority, b.authority),
 	)
-}
-
-// identityCardType is the type code of the resident identity card (居民身份证).
-const identityCardType = "11100000000013127D001"
-
-// proposePositiveCoverage proposes positive coverage for each new authority that seals files with
-// identifiers and has a heartbeat interval. It leaves out authorities that issue HT1 codes or
-// identity cards, because every node in the country would store tens of millions of listings.
-func (s *Survey) proposePositiveCoverage(trustList *province.TrustList, rowsBySigner map[signerID]*Row) {
-	isExcluded := map[string]bool{}
-	isEligible := map[string]bool{}
-	for signer, row := range rowsBySigner {
-		if signer.role != list.RoleIssuer {
-			continue
-		}
-
-		if slices.Contains(row.Formats, "HT1") || slices.Contains(row.Types, identityCardType) {
-			isExcluded[row.Authority] = true
-		}
-
-		if s.statsBySigner[signer].hasIdentifiers {
-			isEligible[row.Authority] = true
-		}
-	}
-
-	starts := trustList.Draft.PositiveStarts()
-	for signer, row := range rowsBySigner {
-		if signer.role != list.RoleIssuer {
-			continue
-		}
-
-		if since, isListed := starts[row.Authority]; isListed {
-			row.PositiveCoverage = !since.IsZero()
-		} else {
-			row.PositiveCoverage = isEligible[row.Authority] && !isExcluded[row.Authority] && row.HeartbeatInterval > 0
-		}
-	}
 }
 
 // findRenewals returns the rows of the unlisted, unrevoked certificates that have the name and key
@@ -427,7 +389,6 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 		Formats:           union(anchor.Formats, r.Formats),
 		GrantedSince:      anchor.GrantedSince(),
 		StatusSigner:      anchor.StatusSigner,
-		StatusCoverage:    anchor.StatusCoverage.Kind,
 		HeartbeatInterval: anchor.StatusCoverage.Interval,
 	}
 	if anchor.Status != list.Granted {

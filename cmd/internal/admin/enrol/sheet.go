@@ -24,8 +24,7 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	var importColumns []sheet.Column
 	for _, c := range columns {
 		if !c.isInformational {
-			// A spreadsheet without positive coverage or renewals does not need their columns.
-			isOptional := c.nameEN == "positive" || c.nameEN == "renews"
+			isOptional := c.nameEN == "renews" // only a spreadsheet with renewals needs it
 			column := sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH, Optional: isOptional}
 			importColumns = append(importColumns, column)
 		}

@@ -40,7 +40,6 @@ func sampleRow(t ofdtest.T) *Row {
 				Types:             []string{allDigits + "001"},
 				Formats:           []string{"OFD"},
 				StatusSigner:      list.SignerOperator,
-				StatusCoverage:    list.CoverageLog,
 				HeartbeatInterval: province.DefaultHeartbeatInterval,
 				GrantedSince:      ofdtest.SignedAt + 8*3600,
 			},
@@ -150,7 +149,6 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 		{"interval", "-1m", "column interval"},
 		{"since", "1960-01-01 08:00", "column since"},
 		{"interval", "1.5s", "column interval"},
-		{"positive", "ja", "column positive"},
 		{"name", "????", "column name"},
 		{"name", "#NAME?", "column name"},
 		{"fingerprint", "sm3:00", "fingerprint"},
@@ -227,18 +225,16 @@ func FuzzReadSheet(f *testing.F) {
 
 func TestStatusTermsOfARow(t *testing.T) {
 	header := parseCSV(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
-	for _, test := range []struct{ name, roles, coverage, interval, want string }{
-		{"an issuer", "issuer", "", "", "operator log 900"},
-		{"no role", "", "", "", "operator log 900"},
-		{"a seal maker", "sealMaker", "", "15m", "  0"},
-		{"no coverage", "issuer", "none", "15m", "operator none 0"},
-		{"an interval in seconds", "issuer", "log", "90s", "operator log 90"},
+	for _, test := range []struct{ name, roles, interval, want string }{
+		{"an issuer", "issuer", "", "operator 900"},
+		{"no role", "", "", "operator 900"},
+		{"a seal maker", "sealMaker", "15m", " 0"},
+		{"an interval in seconds", "issuer", "90s", "operator 90"},
 	} {
 		row := slices.Clone(header[1])
 		cells := map[string]string{
 			"roles":    test.roles,
 			"signer":   "",
-			"coverage": test.coverage,
 			"interval": test.interval,
 		}
 		for column, cell := range cells {
@@ -251,7 +247,7 @@ func TestStatusTermsOfARow(t *testing.T) {
 		}
 
 		r := rows[0]
-		if got := fmt.Sprintf("%s %s %d", r.StatusSigner, r.StatusCoverage, r.HeartbeatInterval); got != test.want {
+		if got := fmt.Sprintf("%s %d", r.StatusSigner, r.HeartbeatInterval); got != test.want {
 			t.Errorf("%s: terms = %q, want %q", test.name, got, test.want)
 		}
 	}
@@ -284,8 +280,7 @@ func TestDeclinedRowsKeepTheirCertificates(t *testing.T) {
 	note := make([]string, len(cells[0]))
 	note[slices.Index(cells[0], "name")] = "ask the bureau"
 
-	// A spreadsheet of release 1.0 has neither of these columns.
-	cells[0][slices.Index(cells[0], "positive")] = "a"
+	// A spreadsheet of release 1.0 does not have this column.
 	cells[0][slices.Index(cells[0], "renews")] = "b"
 
 	rows, declined, err := ReadSheet(saveAsCSV(append(cells, note), ','))
@@ -295,5 +290,22 @@ func TestDeclinedRowsKeepTheirCertificates(t *testing.T) {
 
 	if got, want := declined[0].Certificate.Digest(), row.Certificate.Digest(); got != want {
 		t.Errorf("the declined certificate = %s, want %s", got, want)
+	}
+}
+
+func TestColumnsForCoverageAreIgnored(t *testing.T) {
+	for lang, names := range map[i18n.Language][]string{i18n.EN: {"coverage", "positive"}, i18n.ZH: {"状态覆盖", "全量登记"}} {
+		cells := parseCSV(t, EncodeSheet([]*Row{sampleRow(t)}, lang))
+		cells[0] = append(cells[0], names...)
+		cells[1] = append(cells[1], "none", "no")
+
+		rows, _, err := ReadSheet(saveAsCSV(cells, ','))
+		if err != nil || len(rows) != 1 {
+			t.Fatalf("ReadSheet(with %q) = %d rows, %v; want 1, nil", names, len(rows), err)
+		}
+
+		if rows[0].Err != nil || !rows[0].IsCoveredByLog() {
+			t.Errorf("with %q: Err = %v, IsCoveredByLog() = %t; want nil, true", names, rows[0].Err, rows[0].IsCoveredByLog())
+		}
 	}
 }

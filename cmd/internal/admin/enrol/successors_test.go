@@ -77,10 +77,9 @@ func (w *renewalWorld) listIssuer(id, authority string, signer ofdtest.Identity)
 		Name:        "Name of " + id,
 		Authority:   authority,
 		AnchorGrant: province.AnchorGrant{
-			Types:          []string{pkitest.DefaultType},
-			Formats:        []string{"OFD", "PDF"},
-			StatusSigner:   list.SignerOperator,
-			StatusCoverage: list.CoverageLog,
+			Types:        []string{pkitest.DefaultType},
+			Formats:      []string{"OFD", "PDF"},
+			StatusSigner: list.SignerOperator,
 		},
 	})
 }
@@ -399,27 +398,24 @@ func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
 // same coverage and interval, and these remain the defaults after all its anchors are withdrawn.
 func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
 	const withoutStatusKey = false
-	for _, coverage := range []list.CoverageKind{list.CoverageLog, list.CoverageNone} {
-		w := newRenewalWorld(t, noCodeInCertificate)
-		w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", StatusCoverage: coverage})
-		template := w.renewalTemplate()
-		template.CommonName = "示例局审批专用章"
-		w.addSampleSignedBy(w.ca.Issue(t, template))
+	w := newRenewalWorld(t, noCodeInCertificate)
+	w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局"})
+	template := w.renewalTemplate()
+	template.CommonName = "示例局审批专用章"
+	w.addSampleSignedBy(w.ca.Issue(t, template))
 
-		_, rows := w.discover()
-		rows[0].HasConsent = true
-		rows[0].Authority = bureauCode
-		added := w.importRows(rows)[0]
-		assertEqual(t, "coverage from a spreadsheet", added.StatusCoverage.Kind, coverage)
-		assertEqual(t, "interval from a spreadsheet", added.StatusCoverage.Interval, 0)
+	_, rows := w.discover()
+	rows[0].HasConsent = true
+	rows[0].Authority = bureauCode
+	added := w.importRows(rows)[0]
+	assertEqual(t, "coverage from a spreadsheet", added.StatusCoverage.Kind, list.CoverageLog)
+	assertEqual(t, "interval from a spreadsheet", added.StatusCoverage.Interval, 0)
 
-		w.changeStatus("bureau", list.Withdrawn)
-		w.changeStatus(added.ID, list.Withdrawn)
-		var grant province.AnchorGrant
-		w.province.TrustList.SetGrantDefaults(&grant, bureauCode, withoutStatusKey, nil)
-		assertEqual(t, "default coverage", grant.StatusCoverage, coverage)
-		assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
-	}
+	w.changeStatus("bureau", list.Withdrawn)
+	w.changeStatus(added.ID, list.Withdrawn)
+	var grant province.AnchorGrant
+	w.province.TrustList.SetGrantDefaults(&grant, bureauCode, withoutStatusKey, nil)
+	assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
 }
 
 // "bureau" and two more anchors share one certificate. Consent to one row renews both granted

@@ -58,7 +58,6 @@ type signerStats struct {
 	certificate                 *certs.Certificate
 	isAuthorityClaimed          bool // the samples name the authority
 	isFirstSigner               bool // the signer issued a sample, and is not just an additional signer
-	hasIdentifiers              bool // the signer issued a sealed file with an identifier
 	sampleCount                 int
 	firstSignedAt, lastSignedAt trust.Time
 	types, formats              map[string]bool
@@ -293,7 +292,6 @@ func (s *Survey) addSample(sample *sample) {
 
 	issuerID, issuerStats := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)
 	issuerStats.isFirstSigner = true
-	issuerStats.hasIdentifiers = issuerStats.hasIdentifiers || (sample.SealedDocument != nil && sample.Identifier != "")
 	if national.IsValidType(sample.Type) && len(issuerStats.types) < list.MaxCredentialTypes {
 		issuerStats.types[sample.Type] = true
 	}

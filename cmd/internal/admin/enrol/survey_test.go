@@ -148,156 +148,156 @@ func TestProposalForOneCertificate(t *testing.T) {
 	}
 
 	for _, test := range []struct {
-		name                      string
-		prepare                   func(*renewalWorld) identity
-		wantRemarks               []string
-		wantConsent, wantPositive bool
+		name        string
+		prepare     func(*renewalWorld) identity
+		wantRemarks []string
+		wantConsent bool
 	}{
 		{"a state organ's licence", func(w *renewalWorld) identity {
 			return addTaxLicence(w, licence{authority: taxCode})
-		}, nil, true, true},
+		}, nil, true},
 		{"an identity card", func(w *renewalWorld) identity {
 			return addTaxLicence(w, licence{authority: taxCode, typeCode: identityCard})
-		}, nil, true, false},
+		}, nil, true},
 		{"a file without an identifier", func(w *renewalWorld) identity {
 			return addTaxLicence(w, licence{})
-		}, []string{"companies and individuals sign files too"}, false, false},
+		}, []string{"companies and individuals sign files too"}, false},
 		{"a licence that names a different authority", func(w *renewalWorld) identity {
 			return addTaxLicence(w, licence{authority: healthCode})
-		}, []string{"cannot be imported as it is"}, false, true},
+		}, []string{"cannot be imported as it is"}, false},
 		{"a listed signer", func(w *renewalWorld) identity {
 			w.addSampleSignedBy(w.bureau)
 			return w.bureau
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed signer's bare certificate", func(w *renewalWorld) identity {
 			w.addSampleCertificate(w.bureau)
 			return w.bureau
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed seal maker's bare certificate", func(w *renewalWorld) identity {
 			w.addSampleCertificate(w.maker)
 			return w.maker
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed signer that has only co-signed", func(w *renewalWorld) identity {
 			w.addSampleSignedBy(w.issue(w.ca, "某公司", ""), w.bureau)
 			return w.bureau
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed signer with a new type", func(w *renewalWorld) identity {
 			w.addLicence(licence{signer: w.bureau, authority: bureauCode, typeCode: otherType})
 			return w.bureau
-		}, []string{"not listed yet: " + otherType}, true, false},
+		}, []string{"not listed yet: " + otherType}, true},
 		{"a suspended signer", func(w *renewalWorld) identity {
 			w.changeStatus("bureau", list.Suspended)
 			w.addSampleSignedBy(w.bureau)
 			return w.bureau
-		}, []string{"the anchor is suspended"}, false, false},
+		}, []string{"the anchor is suspended"}, false},
 		{"a listed certificate in a new role", func(w *renewalWorld) identity {
 			w.addSampleSignedBy(w.maker)
 			return w.maker
-		}, []string{"companies and individuals", "`authority` is empty"}, false, false},
+		}, []string{"companies and individuals", "`authority` is empty"}, false},
 		{"a platform's certificate for a new authority", func(w *renewalWorld) identity {
 			platform := w.issue(w.ca, "平台", "")
 			w.listIssuer("platform", healthCode, platform)
 			w.addLicence(licence{signer: platform, authority: taxCode})
 			return platform
-		}, []string{"also listed as platform", "no authority code"}, false, true},
+		}, []string{"also listed as platform", "no authority code"}, false},
 		{"a bare certificate", func(w *renewalWorld) identity {
 			signer := w.issue(w.ca, "税务局", taxCode)
 			w.addSampleCertificate(signer)
 			return signer
-		}, []string{"signed no sample", "missing credential format"}, false, false},
+		}, []string{"signed no sample", "missing credential format"}, false},
 		{"a co-signer", func(w *renewalWorld) identity {
 			holder := w.issue(w.ca, "张三", "")
 			w.addSampleSignedBy(w.bureau, holder)
 			return holder
-		}, []string{"only co-signed", "`authority` is empty"}, false, false},
+		}, []string{"only co-signed", "`authority` is empty"}, false},
 		{"a timestamping service", func(w *renewalWorld) identity {
 			stamper := w.issueTimestamper()
 			addTaxLicence(w, licence{authority: taxCode, timestamper: &stamper})
 			return stamper
-		}, []string{"anybody can add a timestamp"}, false, false},
+		}, []string{"anybody can add a timestamp"}, false},
 		{"a listed seal maker that a stranger uses", func(w *renewalWorld) identity {
 			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode})
 			return w.maker
-		}, nil, true, false},
+		}, nil, true},
 		{"a stranger's seal maker", func(w *renewalWorld) identity {
 			maker := w.issue(w.ca, "新系统", "")
 			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode, maker: maker})
 			return maker
-		}, []string{"no signer with consent"}, false, false},
+		}, []string{"no signer with consent"}, false},
 		{"an expired seal maker", func(w *renewalWorld) identity {
 			template := certs.Template{CommonName: "旧系统", NotBefore: daysFromNow(-90), NotAfter: daysFromNow(-9)}
 			maker := w.ca.Issue(w.t, template)
 			addTaxLicence(w, licence{authority: taxCode, maker: maker})
 			return maker
-		}, []string{"after its certificate had expired"}, true, false},
+		}, []string{"after its certificate had expired"}, true},
 		{"a listed CA that no sample needs", func(w *renewalWorld) identity {
 			w.addSampleCertificate(w.ca)
 			return w.ca
-		}, nil, true, false},
+		}, nil, true},
 		{"a new CA that no sample needs", func(w *renewalWorld) identity {
 			ca := w.issueCA("新CA")
 			w.addSampleCertificate(ca)
 			return ca
-		}, []string{"no sample needs this CA"}, false, false},
+		}, []string{"no sample needs this CA"}, false},
 		{"a CA's second certificate", func(w *renewalWorld) identity {
 			ca := w.recertifyCA()
 			w.addSampleCertificate(ca)
 			return ca
-		}, []string{"an additional certificate for the key of a CA"}, true, false},
+		}, []string{"an additional certificate for the key of a CA"}, true},
 		{"a CA without a chain", func(w *renewalWorld) identity {
 			w.setGrantForSingleSigners(true)
 			ca := ofdtest.NewRootCA(w.t, "Private CA")
 			w.addSampleCertificate(ca)
 			return ca
-		}, []string{"cannot be imported: no chain"}, false, false},
+		}, []string{"cannot be imported: no chain"}, false},
 		{"a signer without a chain", func(w *renewalWorld) identity {
 			signer := w.issueWithoutChain("专利局", taxCode)
 			w.addLicence(licence{signer: signer, authority: taxCode})
 			return signer
-		}, []string{"cannot be imported: no chain"}, false, true},
+		}, []string{"cannot be imported: no chain"}, false},
 		{"a signer without a chain, with the grant", func(w *renewalWorld) identity {
 			w.setGrantForSingleSigners(true)
 			signer := w.issueWithoutChain("专利局", taxCode)
 			w.addLicence(licence{signer: signer, authority: taxCode})
 			return signer
-		}, []string{"may vouch for it as a single signer"}, false, true},
+		}, []string{"may vouch for it as a single signer"}, false},
 		{"a listed signer whose root was removed, without the grant", func(w *renewalWorld) identity {
 			w.removeRoot()
 			w.addSampleSignedBy(w.bureau)
 			return w.bureau
-		}, []string{"cannot be imported: no chain"}, false, false},
+		}, []string{"cannot be imported: no chain"}, false},
 		{"a listed CA whose root was removed, with the grant", func(w *renewalWorld) identity {
 			w.setGrantForSingleSigners(true)
 			w.removeRoot()
 			w.addSampleCertificate(w.ca)
 			return w.ca
-		}, []string{"cannot be imported: no chain"}, false, false},
+		}, []string{"cannot be imported: no chain"}, false},
 		{"a stranger's seal maker without a chain", func(w *renewalWorld) identity {
 			maker := w.issueWithoutChain("新系统", "")
 			w.addLicence(licence{signer: w.issue(w.ca, "某公司", ""), authority: taxCode, maker: maker})
 			return maker
-		}, []string{"cannot be imported: no chain"}, false, false},
+		}, []string{"cannot be imported: no chain"}, false},
 		{"a seal maker that has the issuer's code", func(w *renewalWorld) identity {
 			maker := w.issue(w.ca, "新系统", taxCode)
 			addTaxLicence(w, licence{authority: taxCode, maker: maker})
 			return maker
-		}, nil, true, false},
+		}, nil, true},
 		{"a seal maker that has the code of an expiring issuer", func(w *renewalWorld) identity {
 			maker := w.issue(w.ca, "新系统", bureauCode)
 			w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: maker})
 			return maker
-		}, nil, true, false},
+		}, nil, true},
 		{"a co-signer that has the code of an expiring issuer", func(w *renewalWorld) identity {
 			second := w.issue(w.ca, "审批专用章", bureauCode)
 			w.addSampleSignedBy(w.bureau, second)
 			return second
-		}, []string{"only co-signed"}, false, false},
+		}, []string{"only co-signed"}, false},
 		{"a listed second seal of an expiring issuer", func(w *renewalWorld) identity {
 			second := w.issue(w.ca, "审批专用章", bureauCode)
 			w.listIssuer("second", bureauCode, second)
 			w.addSampleSignedBy(second)
 			return second
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed timestamping service", func(w *renewalWorld) identity {
 			stamper := w.issueTimestamper()
 			w.listAnchor(province.AnchorSpec{
@@ -309,22 +309,15 @@ func TestProposalForOneCertificate(t *testing.T) {
 			})
 			addTaxLicence(w, licence{authority: taxCode, timestamper: &stamper})
 			return stamper
-		}, nil, true, false},
-		{"a listed authority with positive coverage", func(w *renewalWorld) identity {
+		}, nil, true},
+		{"a listed authority", func(w *renewalWorld) identity {
 			signer := addTaxLicence(w, licence{authority: taxCode})
 			_, rows := w.discover()
 			w.importRows(rows)
 			w.samples = w.t.TempDir()
 			w.addLicence(licence{signer: signer})
 			return signer
-		}, nil, true, true},
-		{"a second seal of an authority without coverage", func(w *renewalWorld) identity {
-			change := province.AnchorTermsChange{StatusCoverage: list.CoverageNone, DropFormats: []string{"PDF"}}
-			w.changeTerms("bureau", change)
-			signer := w.issue(w.ca, "审批专用章", bureauCode)
-			w.addLicence(licence{signer: signer, authority: bureauCode})
-			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a certificate that is listed twice, once for the sample's format", func(w *renewalWorld) identity {
 			w.listIssuer("a-first", bureauCode, w.bureau)
 			w.changeTerms("a-first", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
@@ -332,7 +325,7 @@ func TestProposalForOneCertificate(t *testing.T) {
 			w.changeStatus("z-last", list.Suspended)
 			w.addSampleSignedBy(w.bureau)
 			return w.bureau
-		}, nil, true, false},
+		}, nil, true},
 		{"a CA that is listed as an issuer", func(w *renewalWorld) identity {
 			ca := w.issueCA("新CA")
 			w.listAnchor(province.AnchorSpec{
@@ -341,29 +334,29 @@ func TestProposalForOneCertificate(t *testing.T) {
 				Name:        "税务局",
 				Authority:   taxCode,
 				Subjects:    []string{taxCode},
-				AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+				AnchorGrant: province.AnchorGrant{StatusSigner: list.SignerOperator, Formats: []string{"PDF"}},
 			})
 			w.addSampleCertificate(ca)
 			return ca
-		}, nil, true, false},
+		}, nil, true},
 		{"a CA's second certificate that is listed", func(w *renewalWorld) identity {
 			ca := w.recertifyCA()
 			w.listAnchor(w.province.TrustList.CAAnchorSpec(ca.Certificate))
 			w.addSampleCertificate(ca)
 			return ca
-		}, nil, true, false},
+		}, nil, true},
 		{"a CA's second certificate that is revoked", func(w *renewalWorld) identity {
 			ca := w.recertifyCA()
 			w.revokeNationally(ca, certs.Superseded)
 			w.addSampleCertificate(ca)
 			return ca
-		}, []string{"no sample needs this CA"}, false, false},
+		}, []string{"no sample needs this CA"}, false},
 		{"a new CA in use", func(w *renewalWorld) identity {
 			ca := w.issueCA("新CA")
 			w.addSampleCertificate(ca)
 			w.addSampleSignedBy(w.issue(ca, "税务局", taxCode))
 			return ca
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed namesake that is not a successor", func(w *renewalWorld) identity {
 			template := w.renewalTemplate()
 			template.NotBefore = daysFromNow(-200)
@@ -371,19 +364,19 @@ func TestProposalForOneCertificate(t *testing.T) {
 			w.listIssuer("finance", bureauCode, signer)
 			w.addSampleSignedBy(signer)
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a withdrawn seal's renewal", func(w *renewalWorld) identity {
 			w.changeStatus("bureau", list.Withdrawn)
 			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
 			w.addSampleCertificate(signer)
 			return signer
-		}, []string{"cannot be renewed; consent lists", "was suspended or withdrawn"}, false, false},
+		}, []string{"cannot be renewed; consent lists", "was suspended or withdrawn"}, false},
 		{"a renewal that has only co-signed in a different format", func(w *renewalWorld) identity {
 			w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
 			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
 			w.addSampleSignedBy(w.issue(w.ca, "某公司", ""), signer)
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a platform's renewal with a type that only another authority has", func(w *renewalWorld) identity {
 			platform := w.issue(w.ca, "平台", "")
 			w.listIssuer("tax", taxCode, platform)
@@ -393,7 +386,7 @@ func TestProposalForOneCertificate(t *testing.T) {
 			signer := w.recertifySameKey(platform, template)
 			w.addLicence(licence{signer: signer, authority: taxCode, typeCode: otherType})
 			return signer
-		}, []string{"the samples include " + otherType, "renews 2 anchors"}, false, false},
+		}, []string{"the samples include " + otherType, "renews 2 anchors"}, false},
 		{"a renewal of a certificate that the national list revokes", func(w *renewalWorld) identity {
 			w.ca = w.root
 			old := w.issue(w.root, "税务局", taxCode)
@@ -402,86 +395,86 @@ func TestProposalForOneCertificate(t *testing.T) {
 			signer := w.recertifySameKey(old, laterTaxTemplate())
 			w.addSampleCertificate(signer)
 			return signer
-		}, []string{"the national list revokes"}, false, false},
+		}, []string{"the national list revokes"}, false},
 		{"a renewal that the national list reports as stolen", func(w *renewalWorld) identity {
 			return w.addRevokedRenewalUnderRoot(certs.KeyCompromise)
-		}, []string{"revoked as stolen", "cannot be imported as it is"}, false, false},
+		}, []string{"revoked as stolen", "cannot be imported as it is"}, false},
 		{"a renewal that the national list reports as superseded", func(w *renewalWorld) identity {
 			return w.addRevokedRenewalUnderRoot(certs.Superseded)
-		}, []string{"cannot be imported as it is"}, false, false},
+		}, []string{"cannot be imported as it is"}, false},
 		{"a stolen renewal of an anchor that is already marked as stolen", func(w *renewalWorld) identity {
 			signer := w.addRevokedRenewalUnderRoot(certs.KeyCompromise)
 			theft := province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: daysFromNow(-1)}
 			must(w.province.TrustList.ChangeAnchorStatus("tax", theft, now()))
 			return signer
-		}, []string{"cannot be renewed", "has been compromised", "was suspended or withdrawn"}, false, false},
+		}, []string{"cannot be renewed", "has been compromised", "was suspended or withdrawn"}, false},
 		{"a suspended renewal", func(w *renewalWorld) identity {
 			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
 			w.addSampleCertificate(signer)
 			w.reportCertificate(signer, statuslog.StatusSuspended)
 			w.reports.Certificates[0].Authority = statuslog.CRLAuthority
 			return signer
-		}, []string{"as revoked, suspended or ended"}, false, false},
+		}, []string{"as revoked, suspended or ended"}, false},
 		{"a listed certificate that is revoked as stolen", func(w *renewalWorld) identity {
 			w.addSampleSignedBy(w.bureau)
 			w.reportCertificate(w.bureau, statuslog.StatusRevoked)
 			w.reports.Certificates[0].Authority = statuslog.CRLAuthority
 			return w.bureau
-		}, nil, true, false},
+		}, nil, true},
 		{"a successor whose predecessor gains a format", func(w *renewalWorld) identity {
 			next := w.listRenewalWithoutPDF(w.renewalTemplate())
 			w.addSampleSignedBy(w.bureau)
 			return next
-		}, []string{"not listed yet: PDF", "as the successor of anchor bureau"}, true, false},
+		}, []string{"not listed yet: PDF", "as the successor of anchor bureau"}, true},
 		{"a successor whose authority has lost a seal", func(w *renewalWorld) identity {
 			next := w.listRenewalWithoutPDF(w.renewalTemplate())
 			w.addSampleSignedBy(w.bureau)
 			w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
 			return next
-		}, []string{"reported a seal as lost", "not listed yet: PDF", "as the successor"}, false, false},
+		}, []string{"reported a seal as lost", "not listed yet: PDF", "as the successor"}, false},
 		{"an unrecorded successor under a different CA key", func(w *renewalWorld) identity {
 			w.ca = w.listNewCA()
 			next := w.listRenewalWithoutPDF(w.renewalTemplate())
 			w.province.TrustList.Draft.AnchorsOf(bureauCode)[1].Reason = ""
 			w.addSampleSignedBy(w.bureau)
 			return next
-		}, []string{"ask the authority whether", "not listed yet: PDF", "as the successor"}, false, false},
+		}, []string{"ask the authority whether", "not listed yet: PDF", "as the successor"}, false},
 		{"a recorded successor under a different CA key", func(w *renewalWorld) identity {
 			w.ca = w.listNewCA()
 			next := w.listRenewalWithoutPDF(w.renewalTemplate())
 			w.addSampleSignedBy(w.bureau)
 			return next
-		}, []string{"not listed yet: PDF", "as the successor"}, true, false},
+		}, []string{"not listed yet: PDF", "as the successor"}, true},
 		{"one of two successors", func(w *renewalWorld) identity {
 			next := w.listRenewalWithoutPDF(w.renewalTemplate())
 			other := w.ca.Issue(w.t, w.renewalTemplate())
 			must(w.province.TrustList.RenewAnchor("bureau", other.Certificate.Raw, withoutForce, now()))
 			w.addSampleSignedBy(w.bureau)
 			return next
-		}, []string{"several certificates could renew", "not listed yet: PDF", "as the successor"}, false, false},
+		}, []string{"several certificates could renew", "not listed yet: PDF", "as the successor"}, false},
 		{"a renewal", func(w *renewalWorld) identity {
 			signer := w.ca.Issue(w.t, w.renewalTemplate())
 			w.addLicence(licence{signer: signer, authority: bureauCode})
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a listed renewal", func(w *renewalWorld) identity {
 			signer := w.ca.Issue(w.t, w.renewalTemplate())
 			w.listIssuer("next", bureauCode, signer)
 			w.addSampleSignedBy(signer)
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a seal maker's renewal with a new key", func(w *renewalWorld) identity {
 			maker := w.issue(w.ca, "制章系统", "")
 			w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: maker})
 			return maker
-		}, nil, true, false},
+		}, nil, true},
 		{"an expired renewal", func(w *renewalWorld) identity {
 			template := w.renewalTemplate()
 			template.NotAfter = daysFromNow(-1)
 			signer := w.recertifySameKey(w.bureau, template)
 			w.addSampleCertificate(signer)
 			return signer
-		}, []string{"cannot be a renewal", "is not its successor"}, false, false},
+		}, []string{"cannot be a renewal", "is not its successor"}, false},
 		{"a renewal whose seal is suspended", func(w *renewalWorld) identity {
 			signer := w.recertifySameKey(w.bureau, w.renewalTemplate())
 			file := w.sealLicence(licence{signer: signer, authority: bureauCode}).Zip(w.t)
@@ -489,19 +482,19 @@ func TestProposalForOneCertificate(t *testing.T) {
 			seal := must(formats.ReadAs(string(file), "ofd", nil)).Seals[0]
 			w.reports.Seals = []api.SignerReport{{Subject: seal.Subject, Status: statuslog.StatusSuspended}}
 			return signer
-		}, []string{"a seal in the samples"}, false, false},
+		}, []string{"a seal in the samples"}, false},
 		{"a second seal that has all the expiring anchor's grants", func(w *renewalWorld) identity {
 			w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
 			signer := w.issue(w.ca, "审批专用章", bureauCode)
 			w.addLicence(licence{signer: signer, authority: bureauCode})
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 		{"a second seal beside the renewal", func(w *renewalWorld) identity {
 			w.addSampleCertificate(w.recertifySameKey(w.bureau, w.renewalTemplate()))
 			signer := w.issue(w.ca, "审批专用章", bureauCode)
 			w.addLicence(licence{signer: signer, authority: bureauCode})
 			return signer
-		}, nil, true, false},
+		}, nil, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			w := newRenewalWorld(t, bureauCode)
@@ -518,7 +511,6 @@ func TestProposalForOneCertificate(t *testing.T) {
 			}
 
 			assertEqual(t, "consent", row.HasConsent, test.wantConsent)
-			assertEqual(t, "positive coverage", row.PositiveCoverage, test.wantPositive)
 		})
 	}
 }

@@ -53,7 +53,6 @@ func TestPilotWithoutConnectors(t *testing.T) {
 	rows := must(pilot.NewMenu(survey)).Entries
 	for _, row := range rows {
 		row.HeartbeatInterval = 0
-		row.PositiveCoverage = false
 	}
 
 	must(pilot.Admit(rows))

@@ -19,7 +19,7 @@ func TestRaiseCoverageStarts(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.joinFederation()
 	request, _ := w.newIssuerRequest("police")
-	grant := province.AnchorGrant{Types: []string{licence}, StatusCoverage: list.CoverageLog, HeartbeatInterval: 900}
+	grant := province.AnchorGrant{Types: []string{licence}, HeartbeatInterval: 900}
 	trustList := w.province.TrustList
 	if _, err := trustList.AddAnchor(request, grant, protector, now); err != nil {
 		t.Fatal(err)

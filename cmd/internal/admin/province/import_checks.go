@@ -56,8 +56,8 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 type draftIndex struct {
 	anchorsByCertificate map[string][]*list.Anchor // by DER
 	compromisedAnchors   []*list.Anchor
-	hasStatusKey         map[string]bool       // by authority
-	positiveStarts       map[string]trust.Time // see Draft.PositiveStarts
+	hasStatusKey         map[string]bool // by authority
+	positiveStarts       positiveStarts
 	anchorsByAuthority   map[string][]*list.Anchor
 	inactiveByAuthority  map[string][]*list.Anchor
 	crlServers           func() map[string]bool
@@ -65,7 +65,7 @@ type draftIndex struct {
 
 func indexDraft(d *Draft) *draftIndex {
 	index := &draftIndex{anchorsByCertificate: map[string][]*list.Anchor{}, hasStatusKey: map[string]bool{}}
-	index.positiveStarts = d.PositiveStarts()
+	index.positiveStarts = findPositiveStarts(d.Anchors)
 	index.anchorsByAuthority = map[string][]*list.Anchor{}
 	index.inactiveByAuthority = d.inactiveAnchorsByAuthority()
 	index.crlServers = sync.OnceValue(d.crlServerSet)
@@ -90,9 +90,7 @@ func indexDraft(d *Draft) *draftIndex {
 // A heartbeat interval would make all the licences of an authority without a connector indeterminate.
 func (x *draftIndex) keepAuthorityTerms(result *ImportResult) {
 	spec := &result.spec
-	isCoveredIssuer := slices.Contains(rolesOrIssuer(spec.Roles), list.RoleIssuer) &&
-		spec.StatusCoverage == list.CoverageLog
-	if !spec.HasProposedTerms || !isCoveredIssuer {
+	if !spec.HasProposedTerms || !spec.IsCoveredByLog() {
 		return
 	}
 
@@ -104,12 +102,8 @@ func (x *draftIndex) keepAuthorityTerms(result *ImportResult) {
 	terms := statusTermsOf(siblings)
 	proposedTerms := spec.AnchorGrant
 	spec.replaceProposedStatusTerms(terms)
-	if spec.StatusCoverage == list.CoverageNone {
-		spec.StatusSigner = list.SignerSelf
-	}
-
 	if !spec.hasStatusTermsOf(proposedTerms) {
-		result.Notes = append(result.Notes, phrase.New("the authority is already listed, so it keeps its status signer, coverage and heartbeat interval; change them with `hutong province anchor change`"))
+		result.Notes = append(result.Notes, phrase.New("the authority is already listed, so it keeps its status signer and heartbeat interval; change them with `hutong province anchor change`"))
 	}
 }
 

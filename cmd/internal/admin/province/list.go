@@ -31,7 +31,7 @@ type TrustList struct {
 	membership     *Membership
 	peers          func() []national.Peer
 	sentRecord     sentListRecord
-	isDraftUnsaved bool // see RaiseCoverageStarts and ImportPlan.Stage
+	isDraftUnsaved bool // see RaiseCoverageStarts, ScheduleListing and ImportPlan.Stage
 }
 
 func loadTrustList(dir string, membership *Membership, peers func() []national.Peer) (trustList *TrustList, err error) {

@@ -53,6 +53,11 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
 
+	if starts := findPositiveStarts(doc.Anchors).startedAfter(findPositiveStarts(oldList.Anchors)); len(starts) > 0 {
+		warn("authorities that must now list their licences: %d; from %s, a licence is valid only if it is listed and its expiry date is known; before then, each must run its connector with a heartbeat interval, or affirm its licences with `hutong issuer affirm`",
+			len(starts), starts[0])
+	}
+
 	for i, r := range evaluation.RefusedAnchors {
 		if i == maxRefusalWarnings {
 			warn("every node will reject %d more anchors; `hutong province anchor list` shows them",

@@ -288,7 +288,6 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"a type not granted", province.AnchorGrant{Types: []string{licence, "other"}}, string(trust.OverClaim)},
 		{"no type", province.AnchorGrant{}, "missing credential type"},
 		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, StatusSigner: "me"}, "signer"},
-		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, StatusCoverage: "some"}, "coverage"},
 		{
 			"an unknown format",
 			province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}},
@@ -510,9 +509,8 @@ func TestOperatorSigns(t *testing.T) {
 	anchor, err := w.province.TrustList.AddAnchor(
 		raw,
 		province.AnchorGrant{
-			Types:          []string{licence},
-			StatusSigner:   list.SignerOperator,
-			StatusCoverage: list.CoverageNone,
+			Types:        []string{licence},
+			StatusSigner: list.SignerOperator,
 		},
 		protector,
 		now,
@@ -523,11 +521,6 @@ func TestOperatorSigns(t *testing.T) {
 
 	if len(anchor.StatusKeys) != 0 {
 		t.Fatalf("AddAnchor(operator): anchor.StatusKeys = %v, want none", anchor.StatusKeys)
-	}
-
-	if anchor.StatusCoverage.Kind != list.CoverageNone {
-		t.Fatalf("AddAnchor(operator): anchor.StatusCoverage.Kind = %v, want %v",
-			anchor.StatusCoverage.Kind, list.CoverageNone)
 	}
 
 	d := w.publishTrustList(now)

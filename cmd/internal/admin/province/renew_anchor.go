@@ -118,7 +118,6 @@ func (l *TrustList) InheritTerms(old *ListedSigner, cert *certs.Certificate) Anc
 			Roles:             old.Roles,
 			Formats:           old.Formats,
 			StatusSigner:      old.StatusSigner,
-			StatusCoverage:    old.StatusCoverage.Kind,
 			HeartbeatInterval: old.StatusCoverage.Interval,
 		},
 		coveredSince: old.StatusCoverage.Since,

@@ -60,7 +60,7 @@ func (p singleSignerPolicy) shouldMark(spec AnchorSpec, listedAnchor *list.Ancho
 // has removed its root, perhaps after a compromise. Its fingerprint is genuine, so its authority would
 // confirm it.
 var ErrLostRoot = trust.Refuse(trust.NotChained,
-	"the signer or its CA is listed, but its root is not in the national list; if the coordinator has removed that root, the authority needs a new certificate; otherwise ask for the root, or pass --force to vouch for the signer anyway")
+	"the signer or its CA is listed, but its root is not in the national list; if the coordinator has removed that root, the authority needs a new certificate; otherwise ask the coordinator to add the root")
 
 func (p singleSignerPolicy) hasPathThroughCA(cert *certs.Certificate) bool {
 	path, err := p.trustList.FindPathToRoot(p.certPool(), cert, nil)

@@ -44,7 +44,7 @@ func newSignerSpec(cert *certs.Certificate, allowSingle bool) province.AnchorSpe
 		Name:        "某局",
 		Authority:   cert.OrganizationCode(),
 		AllowSingle: allowSingle,
-		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}, StatusSigner: list.SignerOperator},
 	}
 }
 
@@ -140,19 +140,9 @@ func TestSignersOfARemovedRootAreNotMarked(t *testing.T) {
 	newSpec := newSignerSpec(newSigner(), true)
 	newSpec.ID = "another"
 	for name, spec := range map[string]province.AnchorSpec{"listed": listedSpec, "new": newSpec} {
+		spec.Force = true // it makes no difference
 		if _, err := trustList.ImportAnchor(spec.Certificate.Raw, spec, now); !errors.Is(err, province.ErrLostRoot) {
 			t.Errorf("ImportAnchor(the %s signer) = %v, want ErrLostRoot", name, err)
-		}
-
-		spec.Force = true
-		results := trusttest.Must(trustList.ImportAnchor(spec.Certificate.Raw, spec, now))
-		if !results[0].Anchor.Single {
-			t.Errorf("ImportAnchor(the %s signer) with Force does not mark it", name)
-		}
-
-		warnings := strings.Join(trusttest.English(results[0].Warnings), "\n")
-		if !strings.Contains(warnings, "its root is not in the national list") {
-			t.Errorf("ImportAnchor(the %s signer) with Force warns %q, want the lost root", name, warnings)
 		}
 	}
 }

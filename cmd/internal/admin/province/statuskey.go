@@ -33,7 +33,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
-var errNoStatusKey = errors.New("the status coverage \"log\" requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self")
+var errNoStatusKey = errors.New("an issuer needs either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self")
 
 func (d *Draft) hasStatusKey(authority string) bool {
 	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {

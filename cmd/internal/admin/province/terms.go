@@ -21,9 +21,7 @@ type AnchorTermsChange struct {
 	Name                    string
 	StatusSince             trust.Time // the corrected start of the current status
 	StatusSigner            list.SignerKind
-	StatusCoverage          list.CoverageKind
 	HeartbeatInterval       *uint32  // in seconds, for the whole authority; 0 removes the interval
-	PositiveCoverage        *bool    // for the whole authority
 	AddCRLs, DropCRLs       []string // addresses
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
@@ -76,12 +74,12 @@ func (l *TrustList) ChangeAnchorTerms(
 	anchor.Name = cmp.Or(terms.Name, anchor.Name)
 	anchor.Since = cmp.Or(terms.StatusSince, anchor.Since)
 	anchor.StatusSigner = cmp.Or(terms.StatusSigner, anchor.StatusSigner)
-	if terms.StatusCoverage != "" && terms.StatusCoverage != anchor.StatusCoverage.Kind {
-		anchor.StatusCoverage = list.Coverage{Kind: terms.StatusCoverage}
-		if terms.StatusCoverage == list.CoverageLog {
-			anchor.StatusCoverage.Since = now
-			inheritPositiveCoverage(anchor, l.Draft.PositiveStarts())
-		}
+
+	// An issuer that was enrolled without coverage starts to report statuses when it gets terms for them.
+	setsStatusTerms := terms.StatusSigner != "" || terms.HeartbeatInterval != nil
+	if setsStatusTerms && anchor.StatusCoverage.Kind == list.CoverageNone {
+		grant := AnchorGrant{Roles: anchor.Roles}
+		anchor.StatusCoverage = findPositiveStarts(draft.Anchors).newCoverage(anchor.Authority, grant, now, now)
 	}
 
 	isSingleSigner := anchor.Single || isNationalSingleSigner(l.membership.NationalList, anchor.Certificate)
@@ -98,21 +96,7 @@ func (l *TrustList) ChangeAnchorTerms(
 	}
 
 	if terms.HeartbeatInterval != nil {
-		staysPositive := terms.PositiveCoverage == nil && !anchor.StatusCoverage.PositiveSince.IsZero()
-		if *terms.HeartbeatInterval == 0 && staysPositive {
-			return nil, nil, fmt.Errorf("changing anchor %s: the authority has positive coverage, so without a connector its unlisted licences are indeterminate; also pass --positive=false, or --positive to keep it",
-				id)
-		}
-
 		setHeartbeatInterval(draft.Anchors, anchor, *terms.HeartbeatInterval)
-	}
-
-	if terms.PositiveCoverage != nil {
-		if anchor.StatusCoverage.Kind != list.CoverageLog {
-			return nil, nil, fmt.Errorf("changing anchor %s: --positive requires --coverage log", id)
-		}
-
-		setPositiveCoverage(draft.Anchors, anchor.Authority, *terms.PositiveCoverage, now)
 	}
 
 	changes := review.AnchorChanges(&oldAnchor, anchor)
@@ -137,7 +121,7 @@ func (l *TrustList) ChangeAnchorTerms(
 		}
 	}
 
-	changesStatusTerms := terms.StatusSigner != "" || terms.StatusCoverage != ""
+	changesStatusTerms := terms.StatusSigner != "" || anchor.StatusCoverage.Kind != oldAnchor.StatusCoverage.Kind
 	if changesStatusTerms && anchor.StatusSigner == list.SignerSelf && anchor.StatusCoverage.Kind == list.CoverageLog &&
 		!draft.hasStatusKey(anchor.Authority) {
 		return nil, nil, errNoStatusKey
@@ -194,7 +178,7 @@ func (l *TrustList) DiscardRuleChanges(now trust.Time) error {
 }
 
 // DiscardAnchorChanges resets the anchor id, or all anchors if id is empty, to the last published
-// list. Positive coverage belongs to the authority, so it is reset in the authority's other anchors too.
+// list.
 func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
@@ -206,10 +190,6 @@ func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 		for _, a := range l.LastPublished().Anchors {
 			if id == "" || a.ID == id {
 				draft.insertAnchor(a)
-			}
-
-			if a.ID == id && a.StatusCoverage.Kind == list.CoverageLog {
-				setPositiveStart(draft.Anchors, a.Authority, list.PositiveSince(l.LastPublished().Anchors, a.Authority))
 			}
 		}
 	}

@@ -31,16 +31,15 @@ func TestAnchorTerms(t *testing.T) {
 
 	w.publishTrustList(now)
 	_, changes, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{
-		AddTypes:       []string{"other"},
-		DropTypes:      []string{licence},
-		StatusCoverage: list.CoverageNone,
+		AddTypes:  []string{"other"},
+		DropTypes: []string{licence},
 	}, now+1)
 	if err != nil {
 		t.Fatalf("ChangeAnchorTerms(): %v", err)
 	}
 
-	if len(changes) != 3 {
-		t.Errorf("ChangeAnchorTerms(): len(changes) = %v, want 3", len(changes))
+	if len(changes) != 2 {
+		t.Errorf("ChangeAnchorTerms(): len(changes) = %v, want 2", len(changes))
 	}
 
 	if !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
@@ -110,31 +109,5 @@ func TestBorrowedNames(t *testing.T) {
 			(want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
-	}
-}
-
-// A change of positive coverage applies to all anchors of the authority, so discarding it must too.
-func TestDiscardRestoresPositiveCoverageOfAuthority(t *testing.T) {
-	w := newWorld(t, province.Options{}, licence)
-	w.joinFederation()
-	trustList := w.province.TrustList
-	for _, id := range []string{"police", "police-renewed"} {
-		request, _ := w.newIssuerRequest(id)
-		trusttest.Must(trustList.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
-	}
-
-	w.publishTrustList(now)
-	_, changes, err := trustList.ChangeAnchorTerms("police",
-		province.AnchorTermsChange{PositiveCoverage: new(true)}, now+1)
-	if err != nil || len(changes) != 2 {
-		t.Fatalf("ChangeAnchorTerms() = %q, %v, want a change for each anchor", changes, err)
-	}
-
-	if err := trustList.DiscardAnchorChanges("police", now+1); err != nil {
-		t.Fatal(err)
-	}
-
-	if preview := trusttest.Must(trustList.Preview(now+1, signing.DefaultLifetimeDays)); len(preview.Changes) != 0 {
-		t.Errorf("Preview() has the changes %v, want none", preview.Changes)
 	}
 }

@@ -19,6 +19,10 @@ func (r *run) publishTrustList() error {
 		return err
 	}
 
+	if !r.SettingsOnly {
+		listManager.ScheduleListing(now())
+	}
+
 	pendingList, _ := listManager.PendingList()
 	draftChanged := !listManager.MatchesDraft(r.Docs.List)
 	if r.SettingsOnly {

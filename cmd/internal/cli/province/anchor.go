@@ -89,6 +89,8 @@ func printAnchor(w i18n.Printer, p *province.Province, anchor *list.Anchor, out 
 	if interval := anchor.StatusCoverage.Interval; interval > 0 && anchor.Status == list.Granted {
 		w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
 			time.Duration(interval)*time.Second)
+	} else if !anchor.StatusCoverage.PositiveSince.IsZero() && anchor.Status == list.Granted {
+		w.Printf("  it has no connector, so its officers must list each licence; see `hutong issuer affirm`\n")
 	}
 
 	for _, id := range out.SameKey {
@@ -109,7 +111,7 @@ func printAnchor(w i18n.Printer, p *province.Province, anchor *list.Anchor, out 
 func newAnchorChangeCommand() *cobra.Command {
 	var terms province.AnchorTermsChange
 	c := cli.Command("change ID|USCC", cobra.ExactArgs(1),
-		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs; with a credit code, rename, suspend or withdraw all the issuing anchors of that authority, or set its --interval and --positive")
+		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs; with a credit code, rename, suspend or withdraw all the issuing anchors of that authority, or set its --interval")
 	c.Flags().StringArrayVar(&terms.AddTypes, "add-type", nil,
 		"code or name of a credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&terms.DropTypes, "drop-type", nil,
@@ -120,11 +122,7 @@ func newAnchorChangeCommand() *cobra.Command {
 	c.Flags().StringVar(&terms.Name, "name", "", "display name")
 	cli.ParsedFlag(c, &terms.StatusSigner, parseStatusSigner, "signer", "",
 		"set to operator to let the cluster also sign the authority's status changes")
-	cli.ParsedFlag(c, &terms.StatusCoverage, parseStatusCoverage, "coverage", "",
-		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)")
 	addHeartbeatIntervalFlag(c, &terms.HeartbeatInterval)
-	isPositive := c.Flags().Bool("positive", false,
-		"the authority lists all its licences, so an unlisted one is indeterminate; starts after one heartbeat interval plus a day; --positive=false ends it")
 	c.Flags().BoolVar(&terms.Force, "force", false, "add types even if nodes will reject them or they look misspelt")
 	c.Flags().StringArrayVar(&terms.AddCRLs, "add-crl", nil,
 		"LDAP or HTTP address of the CRL that covers the anchor's certificate; may be repeated for other addresses of the same CRL")
@@ -164,10 +162,6 @@ func newAnchorChangeCommand() *cobra.Command {
 
 		if err := resolveTypeNames(p, terms.DropTypes); err != nil {
 			return err
-		}
-
-		if c.Flags().Changed("positive") {
-			terms.PositiveCoverage = isPositive
 		}
 
 		anchor, changes, err := p.TrustList.ChangeAnchorTerms(anchorID, terms, cli.Now())
@@ -232,10 +226,7 @@ func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange,
 	}
 }
 
-var (
-	parseStatusSigner   = cli.OneOf(list.SignerSelf, list.SignerOperator)
-	parseStatusCoverage = cli.OneOf(list.CoverageLog, list.CoverageNone)
-)
+var parseStatusSigner = cli.OneOf(list.SignerSelf, list.SignerOperator)
 
 func addRoleFlag(c *cobra.Command, roles *[]list.Role) {
 	c.Flags().Func(
@@ -277,6 +268,6 @@ func addHeartbeatIntervalFlag(c *cobra.Command, seconds **uint32) {
 		},
 		"interval",
 		"",
-		"with --coverage log: maximum age of the authority's latest heartbeat, such as 15m; 0 means that heartbeats are not required",
+		"maximum age of an issuer's latest heartbeat, such as 15m; 0 if it has no connector, and its officers affirm its licences",
 	)
 }

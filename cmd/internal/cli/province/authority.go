@@ -36,11 +36,11 @@ func renameAuthority(c *cobra.Command, p *province.Province, authority string, t
 	return emitAuthority(c, p, authority, changedIDs)
 }
 
-// changesOnlyAuthorityTerms reports whether the command line changes nothing but --interval and --positive,
-// which always apply to the whole authority.
+// changesOnlyAuthorityTerms reports whether the command line changes nothing but --interval, which
+// always applies to the whole authority.
 func changesOnlyAuthorityTerms(c *cobra.Command, termFlagNames []string) bool {
 	anchorFlagNames := slices.DeleteFunc(slices.Clone(termFlagNames), func(name string) bool {
-		return name == "interval" || name == "positive"
+		return name == "interval"
 	})
 
 	return firstSetFlag(c, append(anchorFlagNames, "since")) == ""

@@ -24,7 +24,6 @@ func (e *enrolCommand) printPlan(w i18n.Printer, plan *province.ImportPlan) {
 	countsByCRLHost := anchorCounts{}
 	noHeartbeatCount := 0
 	heartbeatCount := 0
-	positiveCount := 0
 	renewalCount := 0
 	for _, r := range plan.Results {
 		if !r.IsNew {
@@ -54,10 +53,6 @@ func (e *enrolCommand) printPlan(w i18n.Printer, plan *province.ImportPlan) {
 		} else if r.Anchor.HasRole(list.RoleIssuer) {
 			heartbeatCount++
 		}
-
-		if r.Anchor.HasRole(list.RoleIssuer) && !r.Anchor.StatusCoverage.PositiveSince.IsZero() {
-			positiveCount++
-		}
 	}
 
 	var t cli.Table
@@ -78,19 +73,13 @@ func (e *enrolCommand) printPlan(w i18n.Printer, plan *province.ImportPlan) {
 	e.printWarnings(w, plan)
 	if heartbeatCount > 0 {
 		cli.PrintHangingIndent(w, 0,
-			"new issuers with a heartbeat interval: %d; their licences are indeterminate unless their connectors are running; if an authority will work only in the browser, name it with --manual, or set its interval to 0 and clear positive in the spreadsheet",
+			"new issuers with a heartbeat interval: %d; their licences are indeterminate until their connectors have listed them; if an authority will work only in the browser, name it with --manual, or set its interval to 0 in the spreadsheet",
 			heartbeatCount)
-	}
-
-	if positiveCount > 0 {
-		cli.PrintHangingIndent(w, 0,
-			"new issuers with positive coverage: %d; a licence that the connector has not listed is indeterminate",
-			positiveCount)
 	}
 
 	if noHeartbeatCount > 0 {
 		cli.PrintHangingIndent(w, 0,
-			"warning: new issuers without a heartbeat interval: %d; their licences count as valid even if their revocations do not arrive",
+			"new issuers without a heartbeat interval: %d; their licences are indeterminate until their officers have affirmed them, in the console or with `hutong issuer affirm`, and then stay valid until they expire or an officer revokes them",
 			noHeartbeatCount)
 	}
 

@@ -183,7 +183,7 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 	}
 
 	cli.PrintIndented(w, 0,
-		"These results are not verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may have been revoked, which only a node can tell.")
+		"These results are not verdicts: no status, CRL or issuer heartbeat was read. A sample that passes is valid only once its authority has listed it, through a connector or with `hutong issuer affirm`, and its expiry date is known.")
 }
 
 func haveSameResult(a, b dryrun.Group) bool {

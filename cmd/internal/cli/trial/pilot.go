@@ -224,10 +224,9 @@ type pilotOutput struct {
 }
 
 type pilotAuthority struct {
-	Code     string `json:"code"`
-	Name     string `json:"name"`
-	Manual   bool   `json:"manual"`   // it has no heartbeat interval
-	Positive bool   `json:"positive"` // it has positive coverage
+	Code   string `json:"code"`
+	Name   string `json:"name"`
+	Manual bool   `json:"manual"` // it has no heartbeat interval
 }
 
 func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, error) {
@@ -247,10 +246,9 @@ func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, 
 		isListed := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Code == row.Authority })
 		if row.IsIssuer() && !isListed {
 			out.Authorities = append(out.Authorities, pilotAuthority{
-				Code:     row.Authority,
-				Name:     row.Name,
-				Manual:   row.HeartbeatInterval == 0,
-				Positive: row.PositiveCoverage,
+				Code:   row.Authority,
+				Name:   row.Name,
+				Manual: row.HeartbeatInterval == 0,
 			})
 		}
 	}
@@ -277,11 +275,8 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
 	}
 
-	for _, a := range out.Authorities {
-		if a.Positive {
-			cli.PrintIndented(w, 0, "%s has positive coverage: a licence that is not in its database is indeterminate. For the costs and how to turn it off, see docs/issue/database.md.",
-				a.Name)
-		}
+	if slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Manual }) {
+		cli.PrintIndented(w, 0, "No licence of an authority that is managed in the browser is valid until its officer has affirmed it there.")
 	}
 
 	if out.CRLs != nil && out.CRLs.Fetch {
