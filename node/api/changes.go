@@ -95,7 +95,7 @@ type StatusDraft struct {
 	// the events to send in one batch or proposal; empty if the log already reflects the change
 	Events   []Event      `json:"events"`
 	Revision trust.Digest `json:"revision"` // the revision of the file's history
-	// the resulting expiry date when a file without an identifier is affirmed; see Event.Expires
+	// the resulting expiry date when a file is affirmed; see Event.Expires
 	Expires trust.Time `json:"expires,omitzero"`
 	// what the officer should know before confirming, in the language of the request
 	Warnings []string `json:"warnings,omitzero"`

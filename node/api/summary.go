@@ -20,7 +20,7 @@ type FileSummary struct {
 	// true if several authorities share the file's certificate and none of them had affirmed the
 	// file
 	Unclaimed bool `json:"unclaimed,omitzero"`
-	// if Ranges is set, the expiry date that the file states
+	// the expiry date that the file states; see History.FileExpires
 	Expires trust.Time `json:"expires,omitzero"`
 	// if Ranges is not set, the subject of the event that affirms the file
 	Issuance trust.Subject `json:"issuance,omitzero"`

@@ -80,21 +80,23 @@ func TestDrafts(t *testing.T) {
 		}
 	})
 
-	t.Run("an issuance is recorded once, and supersedes a lower version unless that is revoked", func(t *testing.T) {
+	t.Run("an issuance is recorded once, and its licence is listed unless a lower version is revoked", func(t *testing.T) {
 		const implied = "valid by subject, superseded by subject"
 		for name, c := range map[string]struct {
 			licence *credential.Credential
 			want    string
 		}{
-			"first version":  {d.newLicence("N", 1), "valid issuance by subject"},
+			"first version":  {d.newLicence("N", 1), "valid issuance by subject, valid by subject"},
 			"second version": {d.newLicence("N", 2), "valid issuance by subject, " + implied},
 			"lower revoked":  {d.newLicence("R", 2), "valid issuance by subject"},
 			"recorded":       {d.newLicence("I", 2), implied},
 		} {
 			p := issuing.PresentLicence(c.licence, d.subjectOf(t, c.licence))
-			got := describeDraft(issuing.DraftIssuance(d.states, p))
+			var draft api.StatusDraft
+			err := issuing.DraftListing(d.states, p, statement.Affirmation{ExpiresAt: statuslog.NoExpiry}, &draft)
+			got := describeDraft(draft.Events, err)
 			if got != c.want {
-				t.Errorf("%s: draftIssuance() = %q, want %q", name, got, c.want)
+				t.Errorf("%s: draftListing() = %q, want %q", name, got, c.want)
 			}
 		}
 	})

@@ -32,14 +32,17 @@ func toLogEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.E
 }
 
 // eventError attributes err to the event with index i, unless the problem lies with the node.
-func eventError(i int, err error) error {
+func eventError(i int, err error) error { return fieldError(fmt.Sprintf("events[%d]", i), err) }
+
+// fieldError attributes err to a field of the request, unless the problem lies with the node.
+func fieldError(field string, err error) error {
 	if errors.Is(err, route.ErrNoSubjectKey) ||
 		errors.Is(err, route.ErrSubjectKeyMissing) ||
 		errors.Is(err, consensus.ErrClosed) {
 		return err
 	}
 
-	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
+	return route.Malformed(field, err)
 }
 
 func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event statuslog.Event, err error) {

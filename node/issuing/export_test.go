@@ -26,7 +26,7 @@ type AuthorityLog = authorityLog
 var (
 	NewAuthorityLog  = (*Handler).newAuthorityLog
 	DraftAffirmation = authorityLog.draftAffirmation
-	DraftIssuance    = authorityLog.draftIssuance
+	DraftListing     = authorityLog.draftListing
 	DraftForFile     = authorityLog.draftFileStatusChange
 	DraftForLicence  = authorityLog.draftLicenceStatusChange
 )

@@ -147,6 +147,18 @@ func (h *Handler) Routes() []route.Route {
 			Response:      []api.RangeStatus{},
 		},
 		{
+			Pattern:       "POST /v1/authority/licences",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleLookupLicences,
+			SummaryZH:     "批量查询本机关证照的状态事件",
+			SummaryEN:     "Look up the calling authority's events about many licences",
+			RequiredToken: "authority",
+			Request:       api.LicencesRequest{},
+			Response:      []api.LicenceHistory{},
+		},
+		{
 			Pattern:       "POST /v1/signer-reports",
 			Policy:        route.OperatorOnly,
 			Audit:         route.AuditLookup,

@@ -24,6 +24,7 @@ func (p *presentedCredential) licenceSummary() *api.FileSummary {
 		issuance := statement.NewIssuance(p.credential)
 		summary.Issuance = issuance.Subject
 		summary.Start = issuance.StartsAt
+		summary.Expires = statement.OwnExpiry(p.credential)
 	}
 
 	return summary

@@ -24,3 +24,16 @@ func (c *Client) LookupRanges(ctx context.Context, token string, req api.RangesR
 		request{path: "/v1/authority/ranges", token: token, jsonBody: req, retry: retryReadOnly},
 	)
 }
+
+// LookupLicences returns the calling authority's events about each of the licences, in order.
+func (c *Client) LookupLicences(
+	ctx context.Context,
+	token string,
+	req api.LicencesRequest,
+) ([]api.LicenceHistory, error) {
+	return call[[]api.LicenceHistory](
+		ctx,
+		c,
+		request{path: "/v1/authority/licences", token: token, jsonBody: req, retry: retryReadOnly},
+	)
+}

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// UnlistedStatusCode is the source status code of an affirmation of a file that belongs to no
-// table. Connectors do not expect a row for such a file.
+// UnlistedStatusCode is the source status code with which an officer affirms a file, or lists a
+// licence, that belongs to no table. Connectors do not expect a row for it.
 const UnlistedStatusCode = "unlisted"
 
 // missingRowCodeSuffix ends the source status code of a connector's report that a licence or a file
@@ -85,12 +85,14 @@ func (r Range) isAccountedFor() bool {
 }
 
 // isMissingFromTable reports whether the range's status says only that a connector found no row.
-func (r Range) isMissingFromTable() bool {
-	if r.FileState.Status != statuslog.StatusOther {
+func (r Range) isMissingFromTable() bool { return isMissingRowReport(r.FileState) }
+
+func isMissingRowReport(state statuslog.State) bool {
+	if state.Status != statuslog.StatusOther {
 		return false
 	}
 
-	code := r.FileState.Entry.SourceStatusCode
+	code := state.Entry.SourceStatusCode
 	return IsFromConnector(code) && strings.HasSuffix(code, missingRowCodeSuffix)
 }
 

@@ -96,10 +96,10 @@ func (s *sender) previewTargets(ctx context.Context, targets []*target) (map[*ta
 // sendTargetEvents appends the targets' events to the log. Events that need a second officer are
 // proposed separately, so that they do not delay the others.
 func (s *sender) sendTargetEvents(ctx context.Context, targets []*target) error {
-	// A change to a licence must reach the outbox even while the node is down, so it is not
+	// A change to a licence's status must reach the outbox even while the node is down, so it is not
 	// previewed.
-	hasFiles := slices.ContainsFunc(targets, func(t *target) bool { return t.rangeDigests != nil })
-	if s.keyDir != "" && !hasFiles {
+	needsNode := func(t *target) bool { return t.rangeDigests != nil || t.issuanceInfo.issuance != nil }
+	if s.keyDir != "" && !slices.ContainsFunc(targets, needsNode) {
 		if s.clusterSigns {
 			return sendBatches(ctx, targets, s.pushUnsignedViaOutbox)
 		}

@@ -101,6 +101,8 @@ func isPrintedNumber(argument string) bool {
 	return strings.ContainsAny(argument, digits) && !isCredentialText && !cli.LooksLikeFileName(argument)
 }
 
+var errNoLicenceName = errors.New("the credential has neither a status handle nor an identifier")
+
 // resolve sets the handle or the identifier from the credential's text and returns its province, if
 // it names one. If owner is not nil, resolve rejects the credential of another authority.
 func (s *credentialSelector) resolve(owner *authority.Authority) (trust.Province, error) {
@@ -121,7 +123,7 @@ func (s *credentialSelector) resolve(owner *authority.Authority) (trust.Province
 	case len(cred.Handle) == statuslog.HandleSize:
 		s.handle = hex.EncodeToString(cred.Handle)
 	default:
-		return "", errors.New("the credential has neither a status handle nor an identifier")
+		return "", errNoLicenceName
 	}
 
 	return cred.Province, nil

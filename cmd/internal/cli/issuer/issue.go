@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -46,8 +47,14 @@ func newIssueCommand() *cobra.Command {
 	var claimArgs []string
 	var claims authority.Claims
 	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
-	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. The command contacts a node
-only if TYPE is a name, the credential has an identifier, or you pass --register.`
+	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code.
+
+The code is indeterminate until its licence is listed. If the authority has no heartbeat interval,
+the command lists it, and warns if it cannot reach a node. Otherwise the licence's row in the
+connector's table lists it.
+
+The command fails without a node only if TYPE is a name, the credential has an identifier, or you
+pass --register.`
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
@@ -98,26 +105,18 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		s := &sender{keyDir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
 		shouldDeriveHandle := licenceID != "" && handleHex == ""
 		shouldSupersede := statement.LicenceVersion(licenceID) > 1 && *address != ""
-		if shouldDeriveHandle || shouldSupersede || shouldRegister {
-			if s.nodeClient, s.token, err = openNodeClient(*address, *tokenFile); err != nil {
-				return fmt.Errorf("using an identifier or --register requires a node: %w", err)
-			}
-
+		needsNode := shouldDeriveHandle || shouldSupersede || shouldRegister
+		nodeErr := s.connect(c, *address, *tokenFile)
+		if s.nodeClient != nil {
 			defer s.nodeClient.Close()
+		}
 
-			cli.PrintTargetNode(c, *address)
-			if err := s.identifyAuthority(c.Context()); err != nil {
-				return err
-			}
+		if needsNode && s.nodeClient == nil {
+			return fmt.Errorf("using an identifier or --register requires a node: %w", nodeErr)
+		}
 
-			// A credential that is never printed must leave nothing in the outbox.
-			if s.authorityProfileErr != nil {
-				return s.authorityProfileErr
-			}
-
-			if err := s.chooseSigner(c); err != nil {
-				return err
-			}
+		if needsNode && nodeErr != nil {
+			return nodeErr
 		}
 
 		if shouldDeriveHandle {
@@ -145,8 +144,19 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		issuance.IssuedEarlier = false
 		if statement.LicenceVersion(licenceID) > 1 && !shouldSupersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
-		} else if err := s.supersedeLowerVersions(c.Context(), issuance); err != nil {
-			return fmt.Errorf("superseding the lower versions: %w", err)
+		}
+
+		if nodeErr == nil {
+			nodeErr = s.listIssuedCode(c.Context(), issuance, cred)
+		}
+
+		if nodeErr != nil && shouldSupersede {
+			return fmt.Errorf("superseding the lower versions: %w", nodeErr)
+		}
+
+		if nodeErr != nil {
+			s.notices.Printf("WARNING: the code is indeterminate until a connector or `hutong issuer affirm` lists it, because this command could not: %v\n",
+				nodeErr)
 		}
 
 		if shouldRegister {
@@ -171,6 +181,90 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", codeText) })
 	})
+}
+
+// connect prepares s to send events to the node at addresses. It fails unless the node responds,
+// because a credential that is never printed must leave nothing in the outbox.
+func (s *sender) connect(c *cobra.Command, addresses, tokenFile string) (err error) {
+	if s.nodeClient, s.token, err = openNodeClient(addresses, tokenFile); err != nil {
+		return err
+	}
+
+	cli.PrintTargetNode(c, addresses)
+	if err := s.identifyAuthority(c.Context()); err != nil {
+		return err
+	}
+
+	if s.authorityProfileErr != nil {
+		return s.authorityProfileErr
+	}
+
+	return s.chooseSigner(c)
+}
+
+// listIssuedCode lists the licence of a new code, unless that is left to a connector, and supersedes
+// its lower versions.
+func (s *sender) listIssuedCode(ctx context.Context, issuance statement.Statement, cred *credential.Credential) error {
+	terms := statement.Affirmation{FileExpiresAt: statement.OwnExpiry(cred), HasSource: s.authorityProfile.Interval > 0}
+	isLaterVersion := statement.LicenceVersion(issuance.Identifier) > 1
+	if terms.HasSource && !isLaterVersion {
+		return nil
+	}
+
+	name := licenceName{identifier: issuance.Identifier}
+	if name.identifier == "" {
+		name.subject = statuslog.HandleSubject(cred.Handle)
+	}
+
+	histories, err := s.fetchLicenceHistories(ctx, []licenceName{name})
+	if err != nil {
+		return err
+	}
+
+	listing, err := histories.list(name, statement.Licence{Issuance: issuance}, terms, cli.Now())
+	if err != nil {
+		return err
+	}
+
+	for _, warning := range append(listing.Warnings, listing.Obstacle) {
+		if warning != "" && warning != statement.WarnNeedsRow { // the row usually follows the code
+			s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
+		}
+	}
+
+	if len(listing.Events) == 0 {
+		return nil
+	}
+
+	previews, err := s.previewEvents(ctx, listing.Events)
+	if err != nil {
+		return err
+	}
+
+	result, err := s.pushOrPropose(ctx, listing.Events, previews)
+	if err != nil {
+		return err
+	}
+
+	s.reportIssuedListing(result, isLaterVersion)
+	return nil
+}
+
+func (s *sender) reportIssuedListing(result *pushResult, isLaterVersion bool) {
+	switch {
+	case result.Proposal != nil && isLaterVersion:
+		s.notices.Printf("until a second officer approves proposal %s in the console, this version is not listed, and the lower versions keep their status\n",
+			result.Proposal.Short())
+	case result.Proposal != nil:
+		s.notices.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n",
+			result.Proposal.Short())
+	case isLaterVersion:
+		s.notices.Printf("this version has replaced the lower ones: batch %d is at position %d\n",
+			result.Number, result.Position)
+	default:
+		s.notices.Printf("listed: batch %d is at position %d of the status log of %s\n",
+			result.Number, result.Position, result.Province)
+	}
 }
 
 // resolveTypeCode returns the code of the type that text names. It does not need a node if text is

@@ -34,6 +34,10 @@ type pushResult struct {
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
+
+	// Expires is the expiry date of an affirmed credential with an identifier or a handle. It is absent
+	// unless the licence is listed and nothing is stated against it.
+	Expires trust.Time `json:"expires,omitzero"`
 }
 
 // fillResultStates sets the state of each target whose events are in the log. A failure causes only
@@ -132,6 +136,8 @@ func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 		out.printReceipt(w, event)
 		if event.Kind == statuslog.KindAffirmation && out.reflectsEvent(event) {
 			printExpiry(w, event.Expires)
+		} else if !out.Expires.IsZero() {
+			printExpiry(w, out.Expires)
 		}
 
 		if out.Published {

@@ -248,9 +248,9 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 
 	t.statedEvent = ch.eventTemplate
 	t.statementWarnings = statement.OtherCopiesWarnings(t.rangeStates, ch.eventTemplate.Status)
-	if t.rangeDigests == nil && ch.eventTemplate.Status == statuslog.StatusValid && ch.hasPositiveCoverage() {
+	if t.rangeDigests == nil && ch.eventTemplate.Status == statuslog.StatusValid && ch.hasConnector() {
 		// Only the connector knows whether the row exists.
-		ch.notices.Printf("WARNING: the authority lists all its licences, so this one also needs a row in the connector's table; without one, the next comparison makes it indeterminate\n")
+		ch.notices.Printf("WARNING: the licence also needs a row in the connector's table, unless it is affirmed with --unlisted; without one, the next comparison makes it indeterminate\n")
 	}
 
 	t.events, err = ch.expandStatements(ctx, statements...)

@@ -227,13 +227,9 @@ func (s *sender) anchors(ctx context.Context) ([]list.Anchor, error) {
 	return profile.Anchors, nil
 }
 
-// hasPositiveCoverage reports whether the authority's licences need rows now. It is false if the node
-// could not be asked.
-func (s *sender) hasPositiveCoverage() bool {
-	return slices.ContainsFunc(s.authorityProfile.Anchors, func(a list.Anchor) bool {
-		return a.StatusCoverage.IsPositiveAt(cli.Now())
-	})
-}
+// hasConnector reports whether a connector reports for the authority. It is false if the node could
+// not be asked.
+func (s *sender) hasConnector() bool { return len(s.authorityProfile.Sources) > 0 }
 
 // signAndPush signs events as the authority's next batch and sends it.
 func (s *sender) signAndPush(events []statuslog.Event, send func([]byte) error) (authority.PushResult, error) {

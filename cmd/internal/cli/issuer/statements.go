@@ -65,7 +65,7 @@ func (s *sender) expandStatements(ctx context.Context, statements ...statement.S
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
 
-	if impliedCount := len(events) - len(statements); impliedCount > 0 && statements[0].Kind != statuslog.KindIssuance {
+	if impliedCount := len(events) - len(statements); impliedCount > 0 {
 		s.notices.Printf("additional events for lower versions and linked licences: %d\n", impliedCount)
 	}
 
@@ -153,7 +153,7 @@ func (l remoteLog) fetchLicenceHistory(licenceID string) (entries []statuslog.En
 
 	l.hasOneSubjectKey = len(history.Subjects) == 1
 	if l.hasOneSubjectKey {
-		return entriesFromHistory(history)
+		return entriesFromEvents(history.Subject, history.Events)
 	}
 
 	for _, subject := range history.Subjects {
@@ -176,7 +176,7 @@ func (l remoteLog) fetchEntries(subject trust.Subject) ([]statuslog.Entry, error
 		return nil, err
 	}
 
-	return entriesFromHistory(history)
+	return entriesFromEvents(history.Subject, history.Events)
 }
 
 func (l remoteLog) fetchHistory(request api.HistoryRequest) (api.History, error) {
@@ -185,9 +185,10 @@ func (l remoteLog) fetchHistory(request api.HistoryRequest) (api.History, error)
 	})
 }
 
-func entriesFromHistory(history api.History) (_ []statuslog.Entry, err error) {
-	entries := make([]statuslog.Entry, len(history.Events))
-	for i, record := range history.Events {
+// entriesFromEvents converts a licence's events. subject is that of an event that names none.
+func entriesFromEvents(subject trust.Subject, records []api.LoggedEvent) (_ []statuslog.Entry, err error) {
+	entries := make([]statuslog.Entry, len(records))
+	for i, record := range records {
 		event := &record.Event
 		entry := &entries[i]
 		if entry.Status, err = statuslog.ParseStatus(event.Status); err != nil {
@@ -198,7 +199,7 @@ func entriesFromHistory(history api.History) (_ []statuslog.Entry, err error) {
 		entry.Recorded = record.Recorded
 		entry.Void = record.Void
 		entry.Kind = statuslog.KindCredential
-		entry.Subject = history.Subject
+		entry.Subject = *cmp.Or(event.Subject, &subject)
 		entry.Effective = *cmp.Or(event.Effective, &record.Recorded)
 		entry.Expires = event.Expires
 		entry.SourceStatusCode = event.SourceStatusCode
@@ -225,41 +226,4 @@ func stateFromStatuses(statuses []api.AuthorityStatus) statuslog.State {
 		Event: statuslog.Event{Status: st.Status, SourceStatusCode: st.SourceStatusCode},
 	}
 	return statuslog.State{Status: st.Status, Since: st.Since, IsFinal: st.Status.IsFinal(), Entry: decidingEntry}
-}
-
-// supersedeLowerVersions sends the events that the issuance of a credential implies, if there are
-// any.
-func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.Statement) error {
-	if statement.LicenceVersion(issuance.Identifier) <= 1 {
-		return nil
-	}
-
-	if issuance.StartsAt > cli.Now() {
-		s.notices.Printf("WARNING: this version takes effect later, so the lower versions stay in force; once it has taken effect, run `hutong issuer reinstate` with its identifier\n")
-	}
-
-	events, err := s.expandStatements(ctx, issuance)
-	if err != nil {
-		return err
-	}
-
-	if len(events) == 1 {
-		return nil
-	}
-
-	previews, err := s.previewEvents(ctx, events[1:])
-	if err != nil {
-		return err
-	}
-
-	result, err := s.pushOrPropose(ctx, events[1:], previews)
-	if result != nil && result.Proposal != nil {
-		s.notices.Printf("until a second officer approves proposal %s in the console, the lower versions keep their status, and an adverse status on them leaves this version in doubt\n",
-			result.Proposal.Short())
-	} else if result != nil {
-		s.notices.Printf("this version has replaced the lower ones: batch %d is at position %d\n",
-			result.Number, result.Position)
-	}
-
-	return err
 }

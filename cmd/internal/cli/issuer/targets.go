@@ -34,7 +34,7 @@ type target struct {
 
 	rangeDigests  []trust.Digest     // rangeDigestsBySubject are the digests of the signed ranges of a bare file.
 	rangeStates   []statement.Range  // the state of those ranges in the log
-	cachedContent string             // only for a bare file that cannot be read twice
+	cachedContent string             // only for a sealed file that cannot be read twice
 	licence       credentialSelector // identifies any other credential
 	issuanceInfo  issuanceInfo       // only for `issuer affirm`
 
@@ -47,7 +47,7 @@ type target struct {
 	err                 error
 }
 
-// cacheContent keeps the content of a bare file unless rereadContent can get it from the disk.
+// cacheContent keeps the content of a sealed file unless rereadContent can get it from the disk.
 func (t *target) cacheContent(content string) {
 	if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
 		t.cachedContent = content

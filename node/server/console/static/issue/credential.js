@@ -7,7 +7,16 @@ import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { describeDispute } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
 import { isEventAbout, isOpen } from "./approval.js";
-import { affirmVerb, expiryText, explainError, statuses, statusInfo, verbOf, withdrawCopyLabels } from "./labels.js";
+import {
+  affirmVerb,
+  expiryText,
+  explainError,
+  isListing,
+  statuses,
+  statusInfo,
+  verbOf,
+  withdrawCopyLabels,
+} from "./labels.js";
 import { counterView, loadPage, lookUp } from "./lookup.js";
 import { callAPI, profile } from "./requests.js";
 import { breadcrumb, currentScreen, navigate, replaceScreen, screenHeader, workspace } from "./screen.js";
@@ -159,9 +168,9 @@ function actionButtons(credential) {
   }
 
   const mayAffirm = credential.query.file && !credential.refusal;
-  const needsAffirmation = !credential.currentEvent || isMissingFromTable(credential);
-  const affirmLabel = credential.ranges && !needsAffirmation ? t("修改有效期", "Change the expiry date") : affirmVerb;
-  const affirmButton = credential.ranges && needsAffirmation ? primaryButton : button;
+  const needsAffirmation = !(credential.ranges ? credential.currentEvent : credential.terms) || isMissingFromTable(credential);
+  const affirmLabel = needsAffirmation ? affirmVerb : t("修改有效期", "Change the expiry date");
+  const affirmButton = needsAffirmation ? primaryButton : button;
   return [
     mayAffirm && affirmButton(affirmLabel, () => navigate("list", new Worklist([credential.query]))),
     status === statuses.valid
@@ -187,12 +196,13 @@ function historySheet(credential, events, issued) {
     const isCorrected = events.some(({ event: { corrects } }) =>
       corrects?.position === position.position && corrects.index === position.index
     );
+    const startsAt = isListing(event) ? recorded : event.effective;
     const details = [
-      formatDayAndTime(event.effective),
+      formatDayAndTime(startsAt),
       event.expires && expiryText(event.expires),
       event.licence && t("与其证照标识共用状态", "shares its status with the licence identifier"),
       event.reason,
-      formatDayAndTime(recorded) !== formatDayAndTime(event.effective) &&
+      formatDayAndTime(recorded) !== formatDayAndTime(startsAt) &&
         t("记录于 ", "recorded ") + formatDayAndTime(recorded),
     ];
     const onclick = (click) => {

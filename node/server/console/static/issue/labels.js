@@ -66,9 +66,23 @@ export const affirmVerb = t("确认签发", "Affirm");
 /** Reports whether an event states that the authority has issued something. */
 export const isAffirmation = (event) => event.kind === "affirmation" || event.kind === "issuance";
 
+/** Reports whether an event only says that a licence exists. Its effective time is not a real one. */
+export const isListing = ({ kind = "credential", status, effective, corrects, sourceStatusCode }) =>
+  kind === "credential" &&
+  status === "valid" &&
+  effective === "1970-01-02T00:00:00Z" &&
+  !corrects &&
+  sourceStatusCode !== "of-file";
+
 /** Returns what an event does. */
-export const verbOf = (event) =>
-  isAffirmation(event) ? affirmVerb : (event.corrects ? t("更正为", "Correction: ") : "") + statusInfo(event.status).verb;
+export function verbOf(event) {
+  if (isListing(event)) {
+    return t("登记证照", "List the licence");
+  }
+
+  const prefix = event.corrects ? t("更正为", "Correction: ") : "";
+  return isAffirmation(event) ? affirmVerb : prefix + statusInfo(event.status).verb;
+}
 
 /** Returns the last digits of a subject, for a credential that the page has not been given. */
 export const abbreviateDigest = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
@@ -118,7 +132,7 @@ export function describeLoggedStatus({ ranges, fileStatus, fileExpires, status, 
     return statuses.expired.state;
   }
 
-  return currentEvent ? statuses.valid.state : t("没有状态变更", "No change of status");
+  return currentEvent ? statuses.valid.state : t("尚未确认", "Not affirmed");
 }
 
 /** Formats a time with its full date. */

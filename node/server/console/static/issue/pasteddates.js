@@ -55,7 +55,7 @@ export function pasteDates(list, text) {
 
   let filledCount = 0;
   for (const [row, dates] of datesByRow) {
-    if (!list.acceptsDate(row) || row.credential.terms || list.dateText(row)) {
+    if (!list.acceptsDate(row) || (row.credential.ranges && row.credential.terms) || list.dateText(row)) {
       ignored.kept.push(row.query.path);
     } else if (dates.size > 1) {
       ignored.conflicting.push(row.query.path);

@@ -10,6 +10,7 @@ import {
   formatDateTime,
   formatFileCount,
   isAffirmation,
+  isListing,
   permanentExpiry,
   verbOf,
 } from "./labels.js";
@@ -233,6 +234,8 @@ export const describeEffect = (e) => verbOf(e) + (targetSuffixes[e.kind ?? "cred
 
 const expiryOf = (e) => e.expires !== permanentExpiry && e.expires;
 
+const effectiveTimeOf = (e) => !isListing(e) && e.effective;
+
 const formatSuccessor = (successor) => `${successor.province} ${abbreviateDigest(successor.subject)}`;
 
 /** Creates a table with every member of the events. An event may have an origin to show. */
@@ -246,7 +249,7 @@ export function eventTable(events) {
     ],
     [event.reason ?? "–", event.sourceStatusCode && ` (${event.sourceStatusCode})`],
     [
-      event.effective ? formatDateTime(event.effective) : t("声明时", "on publication"),
+      effectiveTimeOf(event) ? formatDateTime(event.effective) : t("声明时", "on publication"),
       expiryOf(event) && t("，有效期至 ", ", expires ") + formatDateTime(event.expires),
       event.expires === permanentExpiry && t("，长期有效", ", permanent"),
     ],
@@ -293,7 +296,7 @@ export function renderSummary(events, limit) {
   const highRiskEvents = events.filter((e) => e.corrects || !isCredentialEvent(e));
   const groupKeyOf = (e) =>
     JSON.stringify(
-      [e.kind, e.status, e.reason, e.sourceStatusCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]
+      [e.kind, verbOf(e), e.reason, e.sourceStatusCode, !effectiveTimeOf(e), !expiryOf(e), !e.successor, !e.origin]
     );
   const groups = groupBy(events.filter((e) => !e.corrects && isCredentialEvent(e)), groupKeyOf)
     .map(([, group]) => group)
@@ -313,7 +316,7 @@ export function renderSummary(events, limit) {
       "div.pad.sum",
       groupBy(events, describeEffect).map(([effect, group]) => h("div", effect, " ", h("b", formatCount(group.length))))
     ),
-    renderTimeRange(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
+    renderTimeRange(t("指定生效时间", "Effective"), events.map(effectiveTimeOf)),
     renderTimeRange(t("有效期至", "Expires"), events.map(expiryOf)),
     eventTable([...highRiskEvents, ...routineEvents.slice(0, limit)]),
     hiddenCount > 0 &&

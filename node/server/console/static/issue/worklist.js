@@ -211,26 +211,27 @@ export class Worklist {
 
   /** Whether the officer can mark the files as unlisted, which matters only if a connector is in use. */
   get offersUnlisted() {
-    const isAffected = ({ credential }) => credential?.ranges && (profile.sources || isMissingFromTable(credential));
+    const isAffected = ({ credential }) => credential?.subject && (profile.sources || isMissingFromTable(credential));
     return profile.operated && this.change === bulkChanges.affirm && this.rows.some(isAffected);
   }
 
   // A connector would undo the affirmation of such a file. The node refuses it too.
   #needsTableRow({ credential }) {
-    const isFirstAffirmation = credential.ranges && !credential.terms;
-    const isUnaccounted = (profile.sources && isFirstAffirmation) || isMissingFromTable(credential);
+    const isUnaccounted = (profile.sources && !credential.terms) || isMissingFromTable(credential);
     return this.change === bulkChanges.affirm && !this.isUnlisted && isUnaccounted;
   }
 
   /** Reports whether the officer may enter a row's date. */
   acceptsDate(row) {
     const isAffirmable = profile.operated && this.change === bulkChanges.affirm && !this.refusalOf(row);
-    return Boolean(isAffirmable && row.credential.ranges && !this.#hasFixedDate(row));
+    return Boolean(isAffirmable && !this.#hasFixedDate(row));
   }
 
-  // A bulk change never modifies the expiry date of a file that is already affirmed.
+  // A bulk change never modifies the expiry date of a file that is already affirmed. It gives a licence
+  // a date only if neither the file nor the log has one.
   #hasFixedDate({ credential }) {
-    return Boolean(credential?.terms) && this.rows.length > 1;
+    const hasDate = credential?.subject && (credential.ranges ? credential.terms : knownExpiry(credential));
+    return Boolean(hasDate) && this.rows.length > 1;
   }
 
   /** Returns the text of a row's date field. */
@@ -288,7 +289,9 @@ export class Worklist {
       return { state: "needsTableRow" };
     }
 
-    if (!this.acceptsDate(row)) {
+    // A licence's own date stays out of the log, where it would also end a renewal.
+    const keepsLicenceDate = !row.credential.ranges && !row.typedDate && this.dateText(row);
+    if (!this.acceptsDate(row) || keepsLicenceDate) {
       return { state: "ready" };
     }
 
