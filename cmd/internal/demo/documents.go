@@ -61,8 +61,12 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
+	if err := s.listFile(ctx, home, home.sealer, genuine); err != nil {
+		return err
+	}
+
 	err = errors.Join(
-		s.awaitSubjectKey(ctx, home, genuine),
+		s.awaitValidEverywhere(ctx, home, genuine),
 		s.saveDocument("sealed.ofd", genuine),
 		s.saveDocument("altered.ofd", altered),
 	)
@@ -76,7 +80,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		home,
 		verdict.Request{Credential: genuine},
 		verifier,
-		outcome{"valid", "status-not-published"},
+		outcome{"valid", ""},
 	)
 	if err != nil {
 		return err

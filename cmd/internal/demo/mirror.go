@@ -41,6 +41,10 @@ func (s *story) playMirror(ctx context.Context) error {
 		return err
 	}
 
+	if err := s.listCode(ctx, cred); err != nil {
+		return err
+	}
+
 	expectMirrorVerdict := func(step phrase.Text, expected outcome) error {
 		start := time.Now()
 		line, err := s.pollVerdict(ctx, cred, s.mirror.Client, StepLine{Step: step, At: mirrorRegion}, expected)

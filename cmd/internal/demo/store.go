@@ -195,7 +195,7 @@ func (s *counterScenario) configureSharing(m *member, cfg *config.Config) error 
 }
 
 // fillStore adds the citizen's identity card, driving licence and two title deeds to the stopped
-// store, and waits until every node can judge them.
+// store, lists them, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	scenario := &s.scenario
 	store, err := licencestore.Open(scenario.storeDir, scenario.homeProvince.userKeys.protector)
@@ -253,19 +253,23 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 			return err
 		}
 
+		if err := s.listFile(ctx, scenario.homeProvince, entry.issuer, string(file)); err != nil {
+			return err
+		}
+
 		*entry.identifier = storedLicence.Identifier()
 		scenario.licenceTitles[identifier.Canonical(storedLicence.Identifier())] = entry.title
 	}
 
-	return s.awaitSubjectKey(ctx, scenario.homeProvince, string(file))
+	return s.awaitValidEverywhere(ctx, scenario.homeProvince, string(file))
 }
 
-// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject
-// key after it accepts the trust list.
-func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
+// awaitValidEverywhere waits until a sealed file of m is valid at every node. A node needs the
+// file's listing, and the subject key, which it fetches after it accepts the trust list.
+func (s *story) awaitValidEverywhere(ctx context.Context, m *member, file string) error {
 	return s.WaitForAllNodes(
 		ctx,
-		"to receive the subject key of "+string(m.Code),
+		"to receive the subject key and the listings of "+string(m.Code),
 		propagationTimeout,
 		func(n *localnet.Node, ctx context.Context) error {
 			result, err := n.Client.Verify(ctx, verdict.Request{Credential: file})

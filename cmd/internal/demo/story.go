@@ -128,6 +128,10 @@ func (s *story) playCrossProvince(ctx context.Context) error {
 			return err
 		}
 
+		if err := s.listCode(ctx, cred); err != nil {
+			return err
+		}
+
 		s.validCredentials[m] = cred
 		for _, verifier := range s.otherMembers(m) {
 			err := s.judgeAndReport(

@@ -186,6 +186,10 @@ func (w *world) issueAndPush(ctx context.Context, m *member) error {
 		newCredentials = append(newCredentials, credential)
 		if kind.status != statuslog.StatusValid {
 			events = append(events, newEvent(credential))
+		} else if !credential.isForged {
+			listing := newEvent(credential)
+			listing.Effective = statuslog.MinEffectiveTime
+			events = append(events, listing)
 		}
 	}
 
