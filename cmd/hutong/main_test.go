@@ -178,6 +178,12 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"next-second": func(*testscript.TestScript, bool, []string) {
 			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 		},
+		// token NAME PROVINCE AUTHORITY: adds an officer to the draft, and writes the token to NAME.token.
+		"token": func(ts *testscript.TestScript, _ bool, args []string) {
+			ts.Check(ts.Exec("hutong", "province", "access", "add", args[0], "--dir", args[1], "--authority", args[2],
+				"--out", "-"))
+			ts.Check(os.WriteFile(ts.MkAbs(args[0]+".token"), []byte(ts.ReadFile("stdout")), 0o600))
+		},
 		// setenv NAME: sets $NAME to what the last command printed.
 		"setenv": func(ts *testscript.TestScript, _ bool, args []string) {
 			text := ts.ReadFile("stdout")

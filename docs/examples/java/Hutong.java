@@ -35,9 +35,14 @@ final class Hutong {
     static final String USAGE = """
         Hutong request PROVINCE AUTHORITY ID NAME   creates keys in authority.properties and prints an enrolment request
         Hutong issue TYPE NAME=VALUE...             prints a credential as the text of a QR code, followed by its handle
-        Hutong revoke NODE HANDLE                   revokes a credential, using the access token in HUTONG_TOKEN
+        Hutong list NODE HANDLE                     lists a credential, which makes it valid, using the access token in HUTONG_TOKEN
+        Hutong revoke NODE HANDLE                   revokes a credential, using the same token
         Hutong check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
         """;
+    static final long VALID = 1;
+    static final long REVOKED = 7;
+    /** 1970-01-02, the effective time of a listing. With a later time, the event would lift a suspension. */
+    static final long LISTING_TIME = 86400;
     static final String MEDIA_PREFIX = "application/vnd.hutong.";
     static final Path STATE_FILE = Path.of("authority.properties");
     static final HexFormat HEX = HexFormat.of();
@@ -47,7 +52,8 @@ final class Hutong {
         switch (command) {
             case "request" -> request(args[1], args[2], args[3], args[4]);
             case "issue" -> issue(args[1], Arrays.asList(args).subList(2, args.length));
-            case "revoke" -> revoke(args[1], HEX.parseHex(args[2]));
+            case "list" -> sendStatus(args[1], HEX.parseHex(args[2]), VALID, LISTING_TIME);
+            case "revoke" -> sendStatus(args[1], HEX.parseHex(args[2]), REVOKED, Instant.now().getEpochSecond());
             case "check" -> check(args[1], args[2]);
             default -> {
                 System.err.print(USAGE);
@@ -116,7 +122,8 @@ final class Hutong {
         System.out.println(HEX.formatHex(handle));
     }
 
-    static void revoke(String node, byte[] handle) throws IOException, InterruptedException {
+    static void sendStatus(String node, byte[] handle, long status, long effective)
+            throws IOException, InterruptedException {
         Properties state = load();
         sendPendingBatch(node, state);
         long now = Instant.now().getEpochSecond();
@@ -128,7 +135,7 @@ final class Hutong {
             4L, Long.parseLong(state.getProperty("batches")) + 1,
             5L, now,
             6L, false,
-            7L, List.of(Map.of(1L, 1L, 2L, subject, 3L, 7L, 4L, now))));
+            7L, List.of(Map.of(1L, 1L, 2L, subject, 3L, status, 4L, effective))));
         state.setProperty(
             "unconfirmed", base64(signCose(key(state, "statusKey"), MEDIA_PREFIX + "status-batch+cbor", batch, 32)));
         save(state);
