@@ -80,6 +80,12 @@ func (w *world) synchronize() bool {
 		a.table = &table{rows: map[*licence]model.Row{}, causes: map[*model.Fact]int64{}}
 	}
 
+	// Without an interval, the connector sends only what is adverse.
+	if !a.hasInterval && w.chance("sets an interval for its connector", 70) {
+		w.toggleInterval(a)
+		defer w.toggleInterval(a)
+	}
+
 	for range 3 {
 		time.Sleep(time.Second) // rows differ in their times
 		status := pick(w, "status", []string{"valid", "valid", "suspended", "suspended", "revoked"})
@@ -110,7 +116,7 @@ func (w *world) runConnectorPass(a *authority, dir string) {
 	defer cancel()
 
 	out, err := c.RunPass(ctx)
-	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes || h.WithoutRow > 0) {
+	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.WithoutRow > 0) {
 		check(connector.ConfirmHold(dir, h.Code))
 		out, err = c.RunPass(ctx)
 	}

@@ -63,7 +63,15 @@ func (w *World) PassesOn(c Credential, status string) bool {
 	case status == "superseded", fileStatus == "superseded": // a replaced file does not stand for its licence
 		return false
 	case status == "valid": // a file lifts only a status that it has itself
-		return keyStatus != "valid" && keyStatus == fileStatus && isOnlyFromFiles(keyEvents)
+		if keyStatus == "valid" || keyStatus != fileStatus {
+			return false
+		}
+
+		if c.HasLicenceKey { // nothing else could lift the status of a key
+			return fold(keyEvents).PassesTo != ""
+		}
+
+		return isOnlyFromFiles(keyEvents)
 	case status == keyStatus: // and repeats only such a status, if a file has passed it on
 		return keyStatus == fileStatus && fold(keyEvents).PassesTo != ""
 	}

@@ -55,7 +55,7 @@ func TestMonth(t *testing.T) {
 	db := servers.StartForTest(t, servers.StartPostgreSQL)
 	for name, allowance := range map[string]int{"defaults": 0, "second officer": 10 * *monthScale} {
 		t.Run(name, func(t *testing.T) {
-			runAfterSteps(t, "positive-coverage 0s unsynced", func(t *testing.T, s *simulation) {
+			runAfterSteps(t, "require-heartbeats", func(t *testing.T, s *simulation) {
 				s.registry.changeList(func(l *list.List) {
 					l.Anchors[0].StatusCoverage.Interval = 900
 					l.ApprovalAbove = uint32(allowance)

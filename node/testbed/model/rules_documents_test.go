@@ -34,12 +34,13 @@ const (
 // A document is a sealed file that somebody may show at a counter. All exist from the start of a
 // history, and none states an expiry date itself.
 type document struct {
-	name   string
-	family string // documents of different families have nothing to do with each other
-	truth  model.Credential
-	parsed *credential.Credential
+	name    string
+	family  string // documents of different families have nothing to do with each other
+	truth   model.Credential
+	parsed  *credential.Credential
+	content []byte
 
-	identifier string         // of the licence that it is or shows; empty for a permit
+	identifier string         // of the licence that it is or shows; empty for a PDF of the permit
 	ranges     []trust.Digest // of a PDF, the earliest first
 }
 
@@ -115,6 +116,7 @@ func (c *cast) addDocuments(t *testing.T) {
 
 	add := func(name, family string, data []byte) *document {
 		d := &document{name: name, family: family, parsed: must(credentialformats.ReadAs(string(data), "", nil))}
+		d.content = data
 		d.truth = model.Credential{
 			Licence:   name,
 			Anchor:    a.ID,
@@ -122,6 +124,7 @@ func (c *cast) addDocuments(t *testing.T) {
 			Authority: a.Code,
 			Province:  rulesProvince,
 			IssuedAt:  int64(issuedAt),
+			IsUndated: true,
 		}
 		c.documents = append(c.documents, d)
 		return d
@@ -148,6 +151,7 @@ func (c *cast) addDocuments(t *testing.T) {
 		d := add(name, family, file.Data)
 		d.truth.IsFile = true
 		d.truth.ShownLicence = shownLicence
+		d.truth.HasLicenceKey = shownLicence == permitKey
 		d.ranges = []trust.Digest{sm3.Sum(file.Data[:from], file.Data[to:])}
 		for _, key := range c.subjectKeys {
 			c.namesBySubject[key.FileSubject(d.ranges[0])] = name
@@ -172,6 +176,9 @@ func (c *cast) addDocuments(t *testing.T) {
 	resealed.ranges = []trust.Digest{permit.ranges[0], resealed.ranges[0]}
 	keySubject := statement.LicenceKeySubject(c.subjectKeys[0], a.Code, statuslog.DefaultSource, permitKey)
 	c.namesBySubject[keySubject] = permitKey
+
+	// The permit as an OFD file, which has an identifier. Its row has only its path and the permit's key.
+	addOFD("permit-ofd", "permit", "RULES3", 1)
 
 	// A licence whose row is always valid, and which no operation touches.
 	addOFD("bystander", "bystander", "RULES2", 1)

@@ -327,6 +327,56 @@ var shrunkHistories = map[string]string{
 		confirm
 		wait 2h`,
 
+	"a cancelled licence has no row, and was never listed": `
+		sync
+		wait 1m`,
+
+	"a row without a date does not make an undated file valid": `
+		row licence valid undated
+		list licence until-1h
+		wait 2h`,
+
+	"an activation does not end an officer's suspension": `
+		row licence not-active
+		officer licence suspended
+		row licence valid`,
+
+	"a renewal that is older than an officer's date does not replace it": `
+		row licence valid until-yesterday
+		renew-row licence until-40d unsynced
+		set-expiry licence until-1h
+		sync
+		wait 2h`,
+
+	"a restore does not revive a licence that was ended early": `
+		row licence valid until-40d
+		renew-row licence until-yesterday
+		restore-row licence
+		row permit valid until-40d
+		renew-row permit until-yesterday
+		restore-row permit`,
+
+	"an officer's revocation of the OFD stops the PDF": `
+		row permit valid
+		row permit-ofd valid
+		officer permit-ofd revoked
+		sync`,
+
+	"an officer's revocation of the PDF stops the OFD": `
+		row permit valid
+		row permit-ofd valid
+		officer permit revoked
+		sync`,
+
+	"without an interval, a suspension is sent but not lifted": `
+		row licence valid
+		drop-interval
+		row licence suspended
+		row licence valid
+		row permit valid
+		require-heartbeats
+		sync`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

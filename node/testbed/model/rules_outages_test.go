@@ -3,8 +3,6 @@ package model_test
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/testbed/model"
@@ -55,11 +53,8 @@ func (t *ruleTable) visitUnlistedFiles(visit func(*rows.Row) error) error {
 	}
 
 	for i := range 2 {
-		path := filepath.Join(t.dir, fmt.Sprintf("unlisted-%d.pdf", i))
-		check(os.WriteFile(path, t.cast.unlistedFile, 0o600))
-
 		var r rows.Row
-		r.Fields[rows.ColumnPath] = path
+		r.Fields[rows.ColumnPath] = t.saveFile(fmt.Sprintf("unlisted-%d.pdf", i), t.cast.unlistedFile)
 		r.Fields[rows.ColumnStatus] = t.unlistedStatus
 		r.Fields[rows.ColumnExpires] = "长期"
 		if err := visit(&r); err != nil {
@@ -79,14 +74,11 @@ func (s *simulation) checkOutage() {
 		return
 	}
 
-	// Without a valid row, nothing tells a truncated table from an archived one.
-	isValid := func(row tableRow) bool { return row.Status == "valid" }
-	hasValidRow := slices.ContainsFunc(slices.Collect(maps.Values(t.rows)), isValid)
 	mayBeCutOff := func(name string) bool {
 		_, exists := t.rows[name]
 		reportedRow, isReported := s.records.reportedRows[name]
 		hasEnded := isReported && reportedRow.Status != "valid"
-		return !exists && (!hasEnded || !hasValidRow)
+		return !exists && !hasEnded
 	}
 	if t.limit == largeAllowance || !slices.ContainsFunc(t.recentNames, mayBeCutOff) {
 		s.failf("The connector stops the whole authority, although its table is complete: %+v.", *t.hold)

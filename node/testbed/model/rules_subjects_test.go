@@ -12,7 +12,7 @@ import (
 )
 
 // twoKeySteps links the PDF to the licence's subject under the first of two subject keys.
-const twoKeySteps = "row licence valid, affirm licence-pdf permanent, rotate-subject-key, require-second-officer"
+const twoKeySteps = "row licence valid, affirm licence-pdf permanent unlisted, rotate-subject-key, require-second-officer"
 
 // plantStatus has the connector's token state a status for the licence under the subject key keyIndex.
 func (s *simulation) plantStatus(t *testing.T, keyIndex int, status string) {
@@ -53,7 +53,7 @@ func TestOfficersSettleVoidRevocationUnderSecondKey(t *testing.T) {
 				reinstatement.Corrects = s.lastPosition()
 			}
 
-			s.registry.voidLastBatch()
+			s.voidLastBatch()
 			s.sendWithToken(reinstatement)
 			s.assertResult(t, "licence", "indeterminate")
 
@@ -71,7 +71,7 @@ func TestOfficersSettleVoidRevocationOfFileUnderAnyKey(t *testing.T) {
 			otherSubject := s.subjectKeys[1-keyIndex].FileSubject(digest)
 			s.sendWithToken(api.Event{Kind: "file", Subject: &otherSubject, Status: "valid"})
 			s.sendWithToken(api.Event{Kind: "file", Subject: &revokedSubject, Status: "revoked"})
-			s.registry.voidLastBatch()
+			s.voidLastBatch()
 			s.assertResult(t, "licence-pdf", "indeterminate")
 
 			s.sendWithApproval(s.draft(s.document("licence-pdf"), "status=valid")...)

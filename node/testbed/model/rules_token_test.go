@@ -50,6 +50,12 @@ func (s *simulation) judge(name string) *verdict.Verdict {
 	return verdict.Judge(tx.View, tx, s.document(name).parsed, input)
 }
 
+// voidLastBatch also drops the heartbeat interval, or else no licence would be valid until the connector runs.
+func (s *simulation) voidLastBatch() {
+	s.dropInterval(nil)
+	s.registry.voidLastBatch()
+}
+
 // assertResult fails unless the verdict on the named document has the result want.
 func (s *simulation) assertResult(t *testing.T, name, want string) {
 	t.Helper()
@@ -252,7 +258,7 @@ func (s *simulation) borrowToken(words []string) {
 
 	revokedNames := s.revokedDocuments(family, name)
 	if words[2] == "voided" && name != "" && s.registry.nextBatchNumber() > 2 {
-		s.registry.voidLastBatch()
+		s.voidLastBatch()
 	}
 
 	if words[3] == "new-key" {
@@ -315,7 +321,7 @@ func TestBorrowedTokenRevivesNothing(t *testing.T) {
 
 // An event under a new subject key must not draw a revocation away from the subject that the PDF links to.
 func TestRevocationReachesFileDespitePlantedEvent(t *testing.T) {
-	const steps = "row licence valid, affirm licence-pdf permanent, rotate-subject-key, require-second-officer"
+	const steps = "row licence valid, affirm licence-pdf permanent unlisted, rotate-subject-key, require-second-officer"
 	for _, plantedStatus := range []string{"valid", "revoked"} {
 		for _, revoker := range []string{"officers", "table"} {
 			t.Run(plantedStatus+"/"+revoker, func(t *testing.T) {
@@ -361,7 +367,7 @@ func TestOfficersSettleVoidRevocationAfterKeyRotation(t *testing.T) {
 	runAfterSteps(t, "row licence-pdf valid, require-second-officer", func(t *testing.T, s *simulation) {
 		id := s.versionIdentifier(1)
 		s.revokeWithApproval("licence")
-		s.registry.voidLastBatch()
+		s.voidLastBatch()
 		s.rotateSubjectKey(nil)
 		validUnderNewKey := api.Event{Subject: new(s.subjectKeys[1].Subject(id)), Status: "valid"}
 		s.sendWithToken(validUnderNewKey)
@@ -381,7 +387,8 @@ func TestTokenDeclaresHigherVersionValidWithoutRevivingRevokedOne(t *testing.T) 
 	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
 		s.assertResult(t, "licence-v2", "indeterminate")
 
-		s.sendWithToken(api.Event{Subject: new(s.subjectKeys[0].Subject(s.versionIdentifier(2))), Status: "valid"})
+		subject := s.subjectKeys[0].Subject(s.versionIdentifier(2))
+		s.sendWithToken(api.Event{Subject: &subject, Status: "valid", Expires: statuslog.NoExpiry})
 		s.assertResult(t, "licence-v2", "valid")
 		s.assertResult(t, "licence", "invalid")
 		s.assertResult(t, "licence-pdf", "invalid")

@@ -49,8 +49,9 @@ type storeHistory struct {
 	random *rand.Rand
 	steps  []string
 
-	notValidSince map[licenceRef]time.Time // when the row stopped saying valid, if it does not say so now
-	isRevoked     map[licenceRef]bool
+	notValidSince  map[licenceRef]time.Time // when the row stopped saying valid, if it does not say so now
+	isRevoked      map[licenceRef]bool
+	addedRowCounts [busyAuthorityCount]int
 }
 
 func newStoreHistory(w *storeWorld, seed uint64) *storeHistory {
@@ -75,7 +76,7 @@ func (h *storeHistory) run() {
 		h.changeStatus, h.changeStatus, h.changeStatus, h.changeStatus, h.changeStatusSilently, h.revokeForInnocent,
 		h.misfileRow, h.misfileRow, h.deleteRow, h.garbleStatus,
 		h.toggleToken, h.toggleProfile, h.toggleRoute, h.confirmHolds, h.changeComparisonTime, h.awaitComparison,
-		h.interruptNode, h.interruptDatabase, h.restartConnector, h.publishList,
+		h.interruptNode, h.interruptDatabase, h.restartConnector, h.publishList, h.addManyRows,
 	}
 	for range stepsPerStoreHistory {
 		operations[h.random.IntN(len(operations))]()
@@ -151,6 +152,18 @@ func (h *storeHistory) deleteRow() {
 	if ref := h.pickLicence(h.pickTroubledAuthority()); ref.serial != newcomerSerial {
 		h.writeStatus(ref, "", false)
 	}
+}
+
+// addManyRows adds so many licences at once that their listings go to the backlog.
+func (h *storeHistory) addManyRows() {
+	const count = 101
+	authority := h.random.IntN(busyAuthorityCount)
+	h.record("authority %d gets %d more rows", authority, count)
+	h.change(func() {
+		first := licencesPerAuthority + h.addedRowCounts[authority]
+		h.addRows(authority, first, first+count)
+		h.addedRowCounts[authority] += count
+	})
 }
 
 // revokeForInnocent checks that nobody else's trouble delays a revocation.
@@ -346,6 +359,13 @@ func (h *storeHistory) repairAndCheck() {
 
 			if v := h.judge(r.licenceRef); v.Result != want {
 				h.failf("The row of licence %v says %s, but the verdict is %s.", r.licenceRef, r.status, describeVerdict(v))
+			}
+		}
+
+		for a, addedCount := range h.addedRowCounts {
+			if listed, repeated := h.countListings(a); listed <= addedCount || repeated > 0 {
+				h.failf("Authority %d has got %d more rows, but has listed %d licences and repeated %d listings.",
+					a, addedCount, listed, repeated)
 			}
 		}
 	})

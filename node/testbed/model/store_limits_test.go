@@ -215,10 +215,6 @@ func TestStoreDryRunSendsNothing(t *testing.T) {
 			t.Errorf("revocations in the dry run = %d, want 2", got)
 		}
 
-		if !w.authorityOutcome(1).WithoutPositiveCoverage {
-			t.Error("the dry run does not show that the authority has no positive coverage")
-		}
-
 		if len(w.events)+len(w.heartbeats) > 0 {
 			t.Errorf("the dry run has sent %v and %v", w.events, w.heartbeats)
 		}

@@ -375,7 +375,7 @@ func TestStoreRemovedProfileSendsNothing(t *testing.T) {
 		w.sleep(storeInterval)
 
 		w.assertResult("indeterminate", 0, 0, 2)
-		want := []connector.StrayCount{{Authority: w.code(0), Rows: licencesPerAuthority, NotValid: 1}}
+		want := []connector.StrayCount{{Authority: w.code(0), Rows: licencesPerAuthority, Valid: licencesPerAuthority - 1}}
 		w.change(func() {
 			if got := w.outcome.Store.Strays; !slices.Equal(got, want) {
 				t.Errorf("strays = %+v, want %+v", got, want)
@@ -492,7 +492,7 @@ func TestStoreServiceEndsOnlyIfEveryAuthorityFails(t *testing.T) {
 						message, w.outcome.Store.Failing, failingCount)
 				}
 
-				wantsRevocation := !hasEnded && message == "no heartbeat interval"
+				wantsRevocation := message == "no heartbeat interval"
 				if got := w.countEvents(0, statuslog.StatusRevoked); (got == 1) != wantsRevocation {
 					t.Errorf("revocations of an authority that fails with %q = %d", message, got)
 				}

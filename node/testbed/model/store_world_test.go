@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	credentialformats "github.com/hutong-project/hutong/trust/credential/formats"
@@ -78,6 +80,7 @@ func loadStoreCast(t *testing.T) *storeCast {
 			p.NewAnchors[i].Formats = []string{ofd.Format, pdf.Format}
 			p.NewAnchors[i].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 			p.NewAnchors[i].StatusCoverage.Interval = uint32(storeInterval.Seconds())
+			p.NewAnchors[i].StatusCoverage.PositiveSince = consensustest.StartTime
 		}
 
 		c.authority = p.Authorities[0]
@@ -125,6 +128,7 @@ type storeRow struct {
 	status    string // empty if the row is deleted
 	changedAt time.Time
 	name      string // replaces the identifier, unless it is empty
+	expires   string // 长期 if it is empty
 }
 
 // A gate makes its callers wait while it is closed.
@@ -161,6 +165,8 @@ type storeWorld struct {
 	hasRowLimit                bool // a read of the whole table is incomplete
 	comparisonTime             time.Duration
 	comparisonGate             gate
+	largeBatchTime             time.Duration // how long a batch of more than a thousand events takes
+	refusesLargeBatches        bool          // as a node does that is busy
 	refusedTokens              map[string]bool
 	failingAuthorities         map[string]bool // their requests do not reach the node
 	sendGates                  map[string]gate // by authority
@@ -299,7 +305,7 @@ func (w *storeWorld) toSourceRow(r *storeRow) *rows.Row {
 	row := &rows.Row{HasChangedColumn: true, HasAuthorityColumn: true, SpellingChecksum: 1}
 	row.Fields[rows.ColumnAuthority] = r.column
 	row.Fields[rows.ColumnStatus] = r.status
-	row.Fields[rows.ColumnExpires] = "长期"
+	row.Fields[rows.ColumnExpires] = cmp.Or(r.expires, "长期")
 	row.Fields[rows.ColumnChangedAt] = r.changedAt.UTC().Format("2006-01-02T15:04:05.000Z")
 	if r.serial == fileSerial {
 		row.Fields[rows.ColumnDigest] = w.licences[r.authority][r.serial].digest
@@ -318,9 +324,19 @@ func (w *storeWorld) RoundTrip(request *http.Request) (*http.Response, error) {
 	w.mu.Lock()
 	sendGate := w.sendGates[authority]
 	serviceCtx := w.serviceCtx
+	largeBatchTime := w.largeBatchTime
+	isRefused := w.refusesLargeBatches
 	w.mu.Unlock()
 	if request.URL.Path == "/v1/status-batches" {
 		sendGate.pass(serviceCtx) // the timeout of a request would end the wait too early
+	}
+
+	if isLargeBatch := request.ContentLength > 100_000; isLargeBatch && isRefused {
+		response := httptest.NewRecorder()
+		response.WriteHeader(http.StatusServiceUnavailable)
+		return response.Result(), nil
+	} else if isLargeBatch {
+		time.Sleep(largeBatchTime)
 	}
 
 	time.Sleep(5 * time.Millisecond)
@@ -495,6 +511,25 @@ func (w *storeWorld) assertResult(want string, authority int, serials ...int) {
 func (w *storeWorld) logText() (text string) {
 	w.change(func() { text = w.log.String() })
 	return text
+}
+
+// countListings returns how many of an authority's licences are listed, and how many listings were repeated. It
+// must be called with mu held.
+func (w *storeWorld) countListings(authority int) (listed, repeated int) {
+	isListed := map[trust.Subject]bool{}
+	for _, e := range w.events[w.code(authority)] {
+		if !statement.IsListing(&e) {
+			continue
+		}
+
+		if isListed[e.Subject] {
+			repeated++
+		}
+
+		isListed[e.Subject] = true
+	}
+
+	return len(isListed), repeated
 }
 
 // authorityOutcome returns what the last pass says about an authority.

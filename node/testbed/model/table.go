@@ -15,8 +15,7 @@ type Row struct {
 	HasUnreadableExpiry bool
 
 	Effective      int64 // when an adverse status began, which may be long before ChangedAt; 0 if it does not say
-	IsLaterVersion bool  // the row is about a version above 1, which needs an event even if it is valid
-	MustBeListed   bool  // the authority has positive coverage, now or from a later time
+	IsLaterVersion bool  // the row is about a version above 1, whose first event has its real time
 	IsMarked       bool  // the connector has made the licence indeterminate during a mass change
 	IsConfirmed    bool  // a person has just confirmed a mass change
 }
@@ -64,8 +63,10 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 		return errors.New("a person has renewed the licence since the end of its deleted row")
 	case f.Status == "valid" && f.Expires != 0 && f.Expires != expiryEvent.Expires && isValidNow:
 		// The event is an expiry or a renewal.
-	case e == nil && f.Status == "valid" && row.MustBeListed && f.EffectiveAt == ListingTime:
+	case e == nil && f.Status == "valid" && f.EffectiveAt == ListingTime:
 		// The event lists the licence.
+	case f.Status == "valid" && f.EffectiveAt == ListingTime && w.IsMarkedUnlisted(f.Subject):
+		// The event ends that mark.
 	case row.Status == "" && f.Status == "other" && f.EffectiveAt == ListingTime:
 		// Without a row, the connector cannot see the events under other subject keys. This event is
 		// too early to replace any of them that is adverse.
@@ -83,6 +84,52 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	return nil
 }
 
+// IsMarkedUnlisted reports whether an officer has said that no table has a file or a licence. A file's next
+// affirmation ends that mark, and for a licence only a connector's valid event does.
+func (w *World) IsMarkedUnlisted(name string) bool {
+	if affirmation := w.LastAffirmation(name); affirmation != nil {
+		return affirmation.IsUnlisted
+	}
+
+	for _, e := range slices.Backward(eventsUnder(name, w.facts)) {
+		if e.IsUnlisted || (e.IsFromTable && e.Status == "valid") {
+			return e.IsUnlisted
+		}
+	}
+
+	return false
+}
+
+// CheckWithoutInterval returns an error unless a connector may append f for c although its authority has no
+// heartbeat interval. Nothing would show that the connector has stopped, so f must make nothing valid. Call
+// it before f is stated.
+func (w *World) CheckWithoutInterval(c Credential, f Fact, now int64) error {
+	if f.Status != "valid" {
+		return nil
+	}
+
+	events := eventsUnder(f.Subject, w.facts)
+	loggedExpiry := w.StatedExpiry(c)
+	switch {
+	case f.Kind == Event && (c.IsFile || w.StatusOf(f.Subject) != "valid"):
+		return errors.New("it reinstates a licence without a heartbeat interval")
+	case f.Kind == Affirmation && w.LastAffirmation(f.Subject) == nil:
+		return errors.New("it affirms a file without a heartbeat interval")
+	case f.Kind == Event && len(events) == 0 && w.HasPositiveCoverage(c.Authority, now):
+		return errors.New("it lists a licence without a heartbeat interval")
+	case f.Expires == 0 || !Outlasts(loggedExpiry, f.Expires):
+		return errors.New("it does not bring the expiry date forward, and there is no heartbeat interval")
+	}
+
+	return nil
+}
+
+// HasPositiveCoverage reports whether an authority's licences pass only if they are listed.
+func (w *World) HasPositiveCoverage(authority string, now int64) bool {
+	isOtherFact := func(f *Fact) bool { return f.Kind != PositiveCoverage || f.Subject != authority }
+	return isPositive(slices.DeleteFunc(slices.Clone(w.facts), isOtherFact), now)
+}
+
 // Reflects reports whether the log has what a row says against a licence, as it must after a
 // connector's complete pass.
 func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
@@ -90,4 +137,21 @@ func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
 	inForce := row.Status == "valid" && !mayHaveExpired
 	// An event cannot expire before it takes effect.
 	return inForce || w.HealedAnswers(n, c, ScopeStatus, now+2) != Valid
+}
+
+// OfficersStatus returns the adverse status under a name if an officer has had a part in it since the name was
+// last valid, and otherwise "".
+func (w *World) OfficersStatus(name string) string {
+	events := eventsUnder(name, w.facts)
+	decidingEvent := fold(events)
+	if decidingEvent == nil || decidingEvent.Status == "valid" {
+		return ""
+	}
+
+	isOfficersPenalty := func(e *Fact) bool { return !e.IsFromTable && e.Status != "valid" }
+	if slices.ContainsFunc(events[max(slices.Index(events, decidingEvent), 0):], isOfficersPenalty) {
+		return decidingEvent.Status
+	}
+
+	return ""
 }

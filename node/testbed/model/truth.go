@@ -51,15 +51,18 @@ type Credential struct {
 	Key          string // the anchor's key; several anchors may share it, with one certificate
 	ShownLicence string // the licence that a file shows, or its licence key; may be empty
 
+	HasLicenceKey bool // ShownLicence is a licence key
+
 	EarlierRevision string // the earlier revision of a file that was sealed again; may be empty
 
 	LowerVersions []string // highest first
 
 	Outsider Outsider
 
-	IssuedAt int64 // as the credential states it
-	IsForged bool  // an attacker signed it with the anchor's key
-	IsFile   bool  // it is a sealed PDF, which is in force only if it is affirmed
+	IssuedAt  int64 // as the credential states it
+	IsForged  bool  // an attacker signed it with the anchor's key
+	IsFile    bool  // it is a sealed PDF, which is in force only if it is affirmed
+	IsUndated bool  // it is a sealed file that states neither its last day nor 长期
 
 	HasOtherCA        bool // the province's CA has not certified the key
 	SharesCertificate bool // an anchor of another authority has the same certificate
@@ -129,12 +132,13 @@ type Fact struct {
 	PassesTo     string   // for an event about a file: the licence that the file shows
 	LinksLicence bool     // for an affirmation: it names the licence that the file shows
 	IsPermanent  bool     // for an affirmation without an expiry: it says 长期; otherwise the date is unknown
-	IsUnlisted   bool     // for an affirmation: an officer says that the file is in no table
+	IsUnlisted   bool     // an officer says that the file or licence is in no table
 	NoReason     bool     // for a revocation by a CA or a root: its entry gives no reason
 
 	propagation
 
-	IsHoldMark bool // a connector has written the event during a mass change
+	IsFromTable bool // a connector has written the fact
+	IsHoldMark  bool // a connector has written the event during a mass change
 }
 
 // A Scope is the part of the truth that an endpoint reports.
@@ -207,10 +211,9 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 		answer = worst(answer, step)
 	}
 
-	isUnlisted := !c.IsFile && len(eventsUnder(c.Licence, nonVoidFacts)) == 0 &&
-		isPositive(factsByKind[PositiveCoverage], now)
 	isUnaffirmed := c.IsFile && len(c.affirmations) == 0
-	if isUnaffirmed || isUnlisted || scope == ScopeExtended {
+	isIncomplete := isPositive(factsByKind[PositiveCoverage], now) && !isFullyListed(c, nonVoidFacts)
+	if isUnaffirmed || isIncomplete || scope == ScopeExtended {
 		answer = worst(answer, Unknown)
 	}
 
@@ -231,6 +234,16 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 	return answer
 }
 
+// isFullyListed reports whether the authority has said all that c needs under positive coverage: that its
+// licence exists, and, for a sealed file without a date, when it ends.
+func isFullyListed(c Credential, facts []*Fact) bool {
+	if !c.IsFile && len(eventsUnder(c.Licence, facts)) == 0 {
+		return false
+	}
+
+	return !c.IsUndated || statedExpiry(c, facts) != 0
+}
+
 // isPositive reports whether an authority with these facts about its coverage lists all its licences.
 func isPositive(coverage []*Fact, now int64) bool {
 	return lastStatusIs(coverage, "made") && coverage[len(coverage)-1].EffectiveAt <= now
@@ -245,10 +258,12 @@ const Forever = 253402300799
 
 // StatedExpiry returns the expiry date that the log states for c itself: Forever if c was declared
 // permanent, and 0 if no date is known.
-func (w *World) StatedExpiry(c Credential) int64 {
-	switch affirmation := w.LastAffirmation(c.Licence); {
+func (w *World) StatedExpiry(c Credential) int64 { return statedExpiry(c, w.facts) }
+
+func statedExpiry(c Credential, facts []*Fact) int64 {
+	switch affirmation := lastAffirmation(c.Licence, facts); {
 	case affirmation == nil:
-		return lastExpiry(eventsUnder(c.Licence, w.facts)).Expires
+		return lastExpiry(eventsUnder(c.Licence, facts)).Expires
 	case affirmation.IsPermanent:
 		return Forever
 	default:

@@ -17,7 +17,15 @@ import (
 )
 
 // StartPostgreSQL starts PostgreSQL. It does not sync its files.
-func StartPostgreSQL(ctx context.Context) (*Database, error) {
+func StartPostgreSQL(ctx context.Context) (*Database, error) { return startPostgreSQL(ctx, nil) }
+
+// StartStandby starts a streaming standby of d, which must come from StartPostgreSQL.
+func (d *Database) StartStandby(ctx context.Context) (*Database, error) {
+	return startPostgreSQL(ctx, d)
+}
+
+// startPostgreSQL starts a standby of primary, or a new database if that is nil.
+func startPostgreSQL(ctx context.Context, primary *Database) (*Database, error) {
 	initdb, err := findProgram("initdb", "postgresql", "/usr/lib/postgresql/*/bin")
 	if err != nil {
 		return nil, err
@@ -39,10 +47,21 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		ctx, initdb, "-D", dataDir, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256",
 		"--pwfile", passwordFile,
 	)
+	if primary != nil {
+		baseBackup, err := findProgram("pg_basebackup", "postgresql", "/usr/lib/postgresql/*/bin")
+		if err != nil {
+			return nil, errors.Join(err, os.RemoveAll(dir))
+		}
+
+		initCmd = exec.CommandContext(
+			ctx, baseBackup, "-D", dataDir, "-d", primary.Address, "--write-recovery-conf", "--checkpoint=fast",
+			"--no-sync",
+		)
+	}
+
 	serverCmd := exec.Command(
 		filepath.Join(filepath.Dir(initdb), "postgres"), "-D", dataDir, "-h", "127.0.0.1",
-		"-p", strconv.Itoa(ports[0]), "-k", "", "-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal",
-		"-c", "max_wal_senders=0",
+		"-p", strconv.Itoa(ports[0]), "-k", "", "-F", "-c", "TimeZone=Asia/Shanghai",
 	)
 	err = errors.Join(
 		os.WriteFile(passwordFile, []byte(DatabasePassword), 0o644),

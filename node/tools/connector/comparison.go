@@ -21,6 +21,7 @@ type comparison struct {
 	err             error         // a failure that concerns the whole table
 	isOnlyWayToRead bool          // the source does not support incremental reads
 	hasFirstLoad    bool
+	standby         source.StandbyState
 	trustList       trust.Digest // the latest that any tenant had seen when the table was read
 
 	startedAt, tableReadAt time.Time
@@ -112,6 +113,7 @@ func (c *Connector) compare(ctx context.Context, run *comparison) {
 	run.finishedAt = *cmp.Or(lastFinishedAt.Load(), new(time.Now()))
 	run.hasFirstLoad = slices.ContainsFunc(participants, func(p participant) bool { return p.startsLoading })
 	run.isOnlyWayToRead = !s.SupportsIncremental
+	run.standby = s.Standby
 	run.err = s.err
 	close(run.done)
 
@@ -154,28 +156,11 @@ func (c *Connector) gatherParticipants(ctx context.Context) (participants []part
 		participants = append(participants, <-ready)
 	}
 
-	if c.requiresInterval.Swap(false) {
-		if err := checkSomeHeartbeatInterval(participants); err != nil {
-			return nil, err
-		}
-	}
-
 	for _, p := range participants {
 		p.tenant.isComparing.Store(true)
 	}
 
 	return participants, nil
-}
-
-// checkSomeHeartbeatInterval returns an error if there are participants, and none has a heartbeat interval.
-func checkSomeHeartbeatInterval(participants []participant) (err error) {
-	for _, p := range participants {
-		if err = p.authority.checkHeartbeatInterval(); err == nil {
-			break
-		}
-	}
-
-	return err
 }
 
 // recordTable keeps what a snapshot of a store's whole table says about the table as such.
@@ -312,6 +297,7 @@ func (c *Connector) collectComparison() *comparison {
 	c.lastComparison = run
 	if run.err == nil {
 		c.warnAboutSlowComparison(run)
+		c.warnAboutStandby(run.standby)
 	}
 
 	return run
@@ -341,6 +327,21 @@ func (c *Connector) warnAboutSlowComparison(run *comparison) {
 	}
 
 	c.comparisonIsSlow = isSlow
+}
+
+// warnAboutStandby logs a change in what is known about the age of the table.
+func (c *Connector) warnAboutStandby(state source.StandbyState) {
+	if state == c.standby {
+		return
+	}
+
+	c.standby = state
+	switch state {
+	case source.StandbyBehind, source.StandbyOfUnknownAge:
+		c.cfg.Log.Warn("the database is a standby that is not following its primary live, so its rows are only as recent as the last transaction that it has replayed; repair its replication, or read the primary; a standby that is fed from an archive works only while the primary commits something in every heartbeat interval")
+	case source.StandbyUndetectable:
+		c.cfg.Log.Warn("the database does not say whether it is a standby, so its rows count as current; if it is one, monitor its replication")
+	}
 }
 
 // isComparisonDue reports whether the next comparison should start.

@@ -62,7 +62,7 @@ func (s *store) countHeldRows(
 	now trust.Time,
 ) (counts pendingCounts, _ error) {
 	for r := range v.rows(tablePending) {
-		if r.FirstSeenPass <= afterPass || s.isExemptFromLimit(r) {
+		if r.FirstSeenPass <= afterPass || isExemptFromLimit(r) {
 			continue
 		}
 
@@ -88,7 +88,7 @@ func (s *store) countHeldRows(
 	return counts, errors.Join(v.err, ctx.Err())
 }
 
-func (s *store) isExemptFromLimit(r *rules.Row) bool {
+func isExemptFromLimit(r *rules.Row) bool {
 	switch {
 	case r.IsOrphan:
 		return true // see holdOrphans
@@ -96,7 +96,7 @@ func (s *store) isExemptFromLimit(r *rules.Row) bool {
 		return !r.WasProposed // the key's files count instead
 	}
 
-	return r.HasEmptyName && s.ignoresEmptyNames()
+	return r.HasEmptyName // whichever licence the row means is not listed
 }
 
 // addObsolete counts a missing row that concerns no licence that could still pass.

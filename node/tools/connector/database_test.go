@@ -46,7 +46,7 @@ func TestDatabases(t *testing.T) {
 				"bad queries fail and hide the password":       testBadQueries,
 				"two connectors send each event once":          testConcurrentConnectors,
 				"a respelled duplicate lifts no suspension":    testDifferentSpellings,
-				"revocations without an identifier are held":   testUnnamedRows,
+				"rows without an identifier are only reported": testUnnamedRows,
 				"a heartbeat has the time of the full read":    testTimeOfHeartbeat,
 				"revocations lost in a restore are reported":   testRestoreInPlace,
 				"a superseded version stays superseded":        testVersionsInIncrementalReads,
@@ -88,9 +88,10 @@ func testIncrementalReads(o *office) {
 	o.updateStatus("吊销", "n = 0")
 	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, closeConnector := o.openConnector()
+	listingCount := 99
 	assertTotalSentAfterPass := func(sent int) {
 		o.Helper()
-		if out := must(c.RunPass(o.Context())); out.Sent != sent {
+		if out := must(c.RunPass(o.Context())); out.Sent != listingCount+sent {
 			o.Fatalf("RunPass() = %+v, want %d sent so far", out, sent)
 		}
 	}
@@ -117,6 +118,7 @@ func testIncrementalReads(o *office) {
 	c, closeConnector = o.openConnector()
 	defer closeConnector()
 
+	listingCount = 0
 	assertTotalSentAfterPass(0)
 	o.execSQL("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
 	o.runPassesUntil(c, "a comparison in the background has found both", func(out connector.PassOutcome) bool {
@@ -136,7 +138,7 @@ func testBadRows(o *office) {
 	other := &office{Authority: o.Provinces[province].Authorities[0]}
 	o.execSQL("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)",
 		o.licenceID(2), other.licenceID(1))
-	must(0, connector.ConfirmHold(o.cfg.StateDir, o.assertPassHoldsAndSends(5).Hold.Code))
+	o.assertPassSends(5)
 	o.assertPassSends(0)
 	o.assertStatuses("other other other revoked -")
 	if got := o.lookUpStatus("verbatim:" + o.licenceID(2) + "X"); got != "revoked" {
@@ -144,7 +146,7 @@ func testBadRows(o *office) {
 	}
 
 	if o.fetchProfile().Overdue {
-		o.Error("no issuer heartbeat after the confirmation")
+		o.Error("the bad rows have stopped the issuer heartbeat")
 	}
 
 	o.assertReportedProblems("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
@@ -156,17 +158,6 @@ func testBadRows(o *office) {
 	o.assertPassSends(3)
 	o.assertStatuses("suspended valid valid revoked -")
 	o.assertReportedProblems()
-
-	// The rows above were confirmed before they left the table. This one is not.
-	o.execSQL("INSERT INTO $T VALUES (-3, '%s', '吊销', NULL)", other.licenceID(2))
-	o.assertPassHoldsAndSends(0)
-	o.execSQL("DELETE FROM $T WHERE n < 0")
-	o.assertPassSends(0)
-	got := must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)))
-	want := "\ufeff" + other.licenceID(2) + ",revoked,unconfirmed,,\n"
-	if string(got) != want {
-		o.Errorf("the dropped rows = %q, want %q", got, want)
-	}
 }
 
 func testWrongFirstLoads(o *office) {
@@ -230,7 +221,7 @@ func testMassChanges(o *office) {
 
 	hasHold := func(out connector.PassOutcome) bool { return out.Hold != nil }
 	hasNoHold := func(out connector.PassOutcome) bool { return out.Hold == nil }
-	o.runPassesUntil(c, "the first load", hasNoHold)
+	listingCount := o.runPassesUntil(c, "the first load", hasNoHold).Sent
 
 	o.execSQL("DELETE FROM $T")
 	o.runPassesUntil(c, "an empty table is held", hasHold)
@@ -239,12 +230,14 @@ func testMassChanges(o *office) {
 		func(out connector.PassOutcome) bool { return hasHold(out) && out.Hold.Missing == 50 })
 	o.updateStatus("吊销", "n = 0")
 	o.runPassesUntil(c, "one revocation passes the hold",
-		func(out connector.PassOutcome) bool { return hasHold(out) && out.Sent == 1 })
+		func(out connector.PassOutcome) bool { return hasHold(out) && out.Sent == listingCount+1 })
 	o.insertValidRows(50, 100)
 	o.runPassesUntil(c, "the table is whole again", hasNoHold)
 
 	o.updateStatus("暂扣", "n BETWEEN 1 AND 20")
-	o.runPassesUntil(c, "the first slice passes", func(out connector.PassOutcome) bool { return out.Sent == 21 })
+	o.runPassesUntil(c, "the first slice passes", func(out connector.PassOutcome) bool {
+		return out.Sent == listingCount+21
+	})
 	o.updateStatus("暂扣", "n BETWEEN 21 AND 40")
 	code := o.runPassesUntil(c, "the second slice is held", hasHold).Hold.Code
 	o.assertReportedProblems("unconfirmed")
@@ -255,10 +248,10 @@ func testMassChanges(o *office) {
 
 	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
 	out := o.runPassesUntil(c, "the confirmed slice passes", func(out connector.PassOutcome) bool {
-		return out.Sent > 41
+		return out.Sent > listingCount+41
 	})
-	if out.Sent != 120 {
-		o.Fatalf("events sent after the confirmation = %d, want 41 statuses and 79 marks", out.Sent)
+	if got := out.Sent - listingCount; got != 120 {
+		o.Fatalf("events sent after the confirmation = %d, want 41 statuses and 79 marks", got)
 	}
 
 	if out.Hold == nil || out.Hold.Adverse != 59 {
@@ -267,7 +260,7 @@ func testMassChanges(o *office) {
 
 	o.updateStatus("正常", "n > 0")
 	o.runPassesUntil(c, "the reinstatements are held", func(out connector.PassOutcome) bool {
-		return hasHold(out) && out.Hold.Lifted == 40 && out.Sent == 120+59 // only the marks end
+		return hasHold(out) && out.Hold.Lifted == 40 && out.Sent == listingCount+120+59 // only the marks end
 	})
 }
 
@@ -340,11 +333,11 @@ func testTimeZones(o *office) {
 		o.assertPassSends(1)
 	}
 
-	for _, b := range must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches {
-		if got := must(b.Entries())[0].Effective.String(); got != "2024-01-01T00:00:00Z" {
+	o.forEachEvent(func(e *statuslog.Event) {
+		if got := e.Effective.String(); e.Status == statuslog.StatusRevoked && got != "2024-01-01T00:00:00Z" {
 			o.Errorf("effective = %s, want 2024-01-01T00:00:00Z", got)
 		}
-	}
+	})
 }
 
 func testBadQueries(o *office) {

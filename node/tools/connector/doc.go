@@ -1,8 +1,6 @@
 // Package connector copies the statuses of an authority's licences (valid, suspended, revoked, …)
 // from the authority's own table into the province's status log, and keeps the two equal. A licence
-// that has no event in the log counts as in force, so a revocation that is not copied lets a
-// revoked licence pass. With positive coverage, the connector lists every valid licence instead, and
-// a licence without an event is indeterminate.
+// is valid only if the log lists it, so the connector lists every valid row.
 //
 // The connector is a reconciler. In its state directory it keeps a copy of the authority's events
 // and a copy of the table, so its memory does not grow with the table. Each pass updates both
@@ -11,8 +9,9 @@
 // thus rejected, and neither a crash nor a second connector loses or duplicates an event.
 //
 // A pass reads the table (table.go), decides about each changed row (package rules), holds what is
-// unusual (masschange.go), and sends the rest (send.go). An unusually large change waits until a
-// person confirms it, and a hold mark keeps each of its licences from passing meanwhile. A source that
+// unusual (masschange.go), and sends the rest (send.go). A large number of listings goes last
+// (listings.go). An unusually large change waits until a person confirms it,
+// and a hold mark keeps each of its licences from passing meanwhile. A source that
 // returns only some of its rows is an error.
 //
 // One table may hold the licences of many authorities; it is then called a store. A Connector has what

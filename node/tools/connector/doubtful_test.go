@@ -57,31 +57,12 @@ func testUnnamedRows(o *office) {
 	}
 
 	o.execSQL("INSERT INTO $T VALUES (-1, NULL, '正常', NULL), (-2, NULL, '吊销', NULL)")
-	hold := o.assertPassHoldsAndSends(3).Hold
-	o.assertStatuses("revoked revoked revoked -")
-	o.assertPassHoldsAndSends(0)
-	if hold.Unnamed != 2 {
-		o.Fatalf("hold.Unnamed = %d, want 2", hold.Unnamed)
-	}
-
-	if !o.fetchProfile().Overdue {
-		o.Fatal("the connector has sent an issuer heartbeat during the hold")
-	}
-
-	if !strings.Contains(o.log.String(), "do not identify a licence") {
-		o.Fatalf("log = %q, want a warning about the unnamed rows", &o.log)
-	}
-
-	must(0, connector.ConfirmHold(o.cfg.StateDir, hold.Code))
-	o.assertPassSends(0)
+	o.assertPassSends(3)
+	o.assertStatuses("revoked revoked revoked unlisted")
+	o.assertReportedProblems("no-licence")
 	if o.fetchProfile().Overdue {
-		o.Error("no issuer heartbeat after the confirmation")
+		o.Error("rows that name no licence have stopped the issuer heartbeat")
 	}
-
-	o.updateStatus("吊销", "n = -1") // it looks like a confirmed row
-	o.assertPassHoldsAndSends(0)
-	o.execSQL("DELETE FROM $T WHERE n < 0")
-	o.assertPassSends(0)
 }
 
 // testTimeOfHeartbeat checks that a heartbeat does not pass a revocation which only a comparison can find.

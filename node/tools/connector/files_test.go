@@ -102,9 +102,7 @@ func testFilesByPath(o *office) {
 	o.assertPassSends(0)
 
 	o.updateStatus("吊销", "n = 5")
-	if hold := o.assertPassHoldsAndSends(0).Hold; hold.Unnamed != 1 {
-		o.Errorf("the hold is %+v, want one for the revoked file that was never read", hold)
-	}
+	o.assertPassSends(0) // the file was never read, so it was never affirmed either
 
 	// Once the file is readable, its revocation is sent, and so must not be reported as dropped.
 	write(5, files[5].Data)
@@ -157,7 +155,7 @@ func testFilesByDigest(o *office) {
 	o.execSQL("UPDATE $T SET ends = '2999-01-01' WHERE n = 2; DELETE FROM $T WHERE n = 1")
 	o.updateStatus("吊销", "n = 3")
 	o.assertPassSends(6)
-	o.assertStatuses("valid other valid revoked")
+	o.assertStatuses("- other valid revoked")
 	o.assertVerdict("credential-status-other", files[1])
 	o.assertVerdict("valid", files[2])
 	o.assertVerdict("credential-revoked", files[3])

@@ -9,10 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -33,9 +31,6 @@ type Hold struct {
 	// licence wrongly valid, so no issuer heartbeat is sent.
 	Contained bool `json:"contained,omitzero"`
 
-	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold
-	// back only the issuer heartbeats.
-	Unnamed int `json:"unnamed,omitzero"`
 	// Replaces is set if another state directory has used the source's name. The first load then
 	// sends nothing.
 	Replaces bool `json:"replaces,omitzero"`
@@ -45,9 +40,6 @@ type Hold struct {
 	// then sends nothing, because the name may be mistyped, and a source's first heartbeat makes all
 	// verdicts about earlier times indeterminate for good.
 	AddsSource bool `json:"addsSource,omitzero"`
-	// LacksTypes is set if the table has no rows of PassOutcome.AbsentTypes. That holds back only
-	// the heartbeats.
-	LacksTypes bool `json:"lacksTypes,omitzero"`
 	// WithoutRow counts the valid files and licences in the log for which a new state directory has
 	// found no row. They become indeterminate after the confirmation. Unless Replaces is set too, they
 	// hold back only the heartbeats.
@@ -61,7 +53,7 @@ func (h *Hold) stopsHeartbeat() bool { return h != nil && !h.Contained }
 
 // mayEndWithRepair reports whether h, which may be nil, is likely to end when the table is loaded again.
 func (h *Hold) mayEndWithRepair() bool {
-	return h.stopsHeartbeat() && h.Unnamed == 0 && h.WithoutRow == 0
+	return h.stopsHeartbeat() && h.WithoutRow == 0
 }
 
 // confirmationCode returns the code that confirms a change in this state directory.
@@ -88,36 +80,14 @@ func (t *tenant) recordHold(hold *Hold) error {
 		t.log.Error("another connector has taken over the source, so this connector sends nothing; stop this connector, or confirm that it should take the source back",
 			"code", hold.Code, "source", t.cfg.SourceName)
 	case hold.Replaces:
-		t.log.Warn(
-			"the authority already has a source with this name; specify a different name with --source, or confirm that this source is a replacement",
-			"code",
-			hold.Code,
-			"source",
-			t.cfg.SourceName,
-			"absentTypes",
-			t.absentTypes(),
-			"withoutRow",
-			hold.WithoutRow,
-		)
+		t.log.Warn("the authority already has a source with this name; specify a different name with --source, or confirm that this source is a replacement",
+			"code", hold.Code, "source", t.cfg.SourceName, "withoutRow", hold.WithoutRow)
 	case hold.AddsSource:
 		t.log.Warn("adding a source permanently makes the authority's verdicts about earlier times indeterminate; correct --source, or confirm that this is an additional table",
-			"code", hold.Code, "source", t.cfg.SourceName, "absentTypes", t.absentTypes())
+			"code", hold.Code, "source", t.cfg.SourceName)
 	case hold.WithoutRow > 0:
 		t.log.Warn("some valid files or licences have no row, and become indeterminate once a person confirms it; no issuer heartbeat is sent until then; if they are in another table, name this one with --source, and if officers manage the files manually, run `hutong issuer affirm --unlisted` for those that are still in force, but never for cancelled or replaced files",
 			"code", hold.Code, "withoutRow", hold.WithoutRow)
-	case hold.LacksTypes:
-		t.log.Warn("some granted credential types have no rows; no issuer heartbeat is sent until a person confirms that all sources are connected",
-			"code", hold.Code, "absentTypes", t.absentTypes())
-	case hold.Unnamed > 0:
-		t.log.Warn(
-			"some rows with a status other than valid do not identify a licence of this authority; no issuer heartbeat is sent until a person fixes or confirms them; leave paper-only licences out of the query, and send the rows of a merged authority with that authority's profile",
-			"code",
-			hold.Code,
-			"rows",
-			hold.Unnamed,
-			"file",
-			t.reportPath(),
-		)
 	case hold.Contained:
 		t.log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
 			"adverse", hold.Adverse, "lifted", hold.Lifted, "flawed", hold.Flawed)
@@ -221,12 +191,6 @@ func (t *tenant) massChangeConfirmationCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", t.confirmationCode(strconv.FormatUint(pass, 10)))
 }
 
-// unnamedRowsConfirmationCode differs from massChangeConfirmationCode, so that confirming a mass
-// change does not also confirm rows that name no licence.
-func (t *tenant) unnamedRowsConfirmationCode(pass uint64) string {
-	return fmt.Sprint(pass, "-", t.confirmationCode(fmt.Sprint("unnamed ", pass)))
-}
-
 // passOfCode returns the pass up to which a confirmation code covers rows, or 0 if it covers none.
 func passOfCode(code string) uint64 {
 	passText, _, hasPass := strings.Cut(code, "-")
@@ -238,41 +202,6 @@ func passOfCode(code string) uint64 {
 	return pass
 }
 
-// withdrawHeldRenewals protects the expiry dates that people have stated during a hold. expiries has those
-// that are new to the copy of the log, by subject, and w is the batch that stores their events.
-//
-// A held renewal is older than such a date, so its confirmation must not replace the date. A row has no
-// time for its renewal, so the order is known only now. The result is as if the renewal had never been held.
-func (t *tenant) withdrawHeldRenewals(w *writeBatch, expiries map[trust.Subject]trust.Time) error {
-	if len(expiries) == 0 {
-		return nil
-	}
-
-	codes, err := readConfirmationCodes(filepath.Join(t.dir, heldCodesFile))
-	if err != nil || len(codes) == 0 {
-		return err
-	}
-
-	var lastHeldPass uint64
-	for _, code := range codes {
-		lastHeldPass = max(lastHeldPass, passOfCode(code))
-	}
-
-	now := trust.TimeOf(time.Now())
-	v := t.store.newView()
-	for r := range v.rows(tablePending) {
-		if r.FirstSeenPass > lastHeldPass { // a poll may have read the row after the person's statement
-			continue
-		}
-
-		if reconciled := v.WithdrawRenewal(r, expiries, now); reconciled != nil {
-			w.setRow(tableReconciled, reconciled)
-		}
-	}
-
-	return v.close()
-}
-
 // applyConfirmation clears the rows that a person has confirmed.
 //
 // A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes
@@ -281,20 +210,18 @@ func (t *tenant) withdrawHeldRenewals(w *writeBatch, expiries map[trust.Subject]
 func (t *tenant) applyConfirmation(rowCount int) error {
 	s := t.store
 	pass := passOfCode(t.confirmedCode)
+	if t.confirmedCode != t.massChangeConfirmationCode(pass) || pass <= s.Cleared {
+		return nil
+	}
 
-	switch {
-	case t.confirmedCode == t.unnamedRowsConfirmationCode(pass):
-		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
-	case t.confirmedCode == t.massChangeConfirmationCode(pass) && pass > s.Cleared:
-		if pass > s.Checked { // otherwise the person has not seen the table's present size
-			s.Rows = rowCount
-		}
+	if pass > s.Checked { // otherwise the person has not seen the table's present size
+		s.Rows = rowCount
+	}
 
-		s.Cleared = pass
-		clear(s.Used[:])
-		if budget := t.connector.tableBudget; budget != nil {
-			return budget.reset()
-		}
+	s.Cleared = pass
+	clear(s.Used[:])
+	if budget := t.connector.tableBudget; budget != nil {
+		return budget.reset()
 	}
 
 	return nil

@@ -110,15 +110,14 @@ func TestEndOfHold(t *testing.T) {
 	}
 }
 
-// Under positive coverage every valid licence gets an event, so rows without an identifier are only
+// A licence without a row is not listed, so rows without an identifier are only
 // reported. If three listed licences lose their identifiers, that is a mass change.
 //
 // Rows are "licences,status,other columns", with one letter per licence and ? for no identifier. Each step
 // expects the events sent and the [problems] reported.
-func TestEmptyIdentifierUnderPositiveCoverage(t *testing.T) {
+func TestEmptyIdentifierIsOnlyReported(t *testing.T) {
 	n := newOfflineConnector(t)
-	n.store.positiveSince.Store(1) // positive coverage began long ago
-	n.assertDatedSync("abcd,valid ???,cancelled", "valid valid valid valid [no-licence]")
+	n.assertDatedSync("abcd,valid ???,cancelled", "[no-licence]")
 	n.assertDatedSync("a,valid ???,valid ???,cancelled", "[held] [missing] [no-licence]")
 }
 
@@ -131,7 +130,6 @@ func TestEmptyIdentifierUnderPositiveCoverage(t *testing.T) {
 func TestUpgradeHoldsProposedRows(t *testing.T) {
 	const proposedRows = "a,revoked b,valid,2998-01-01 c,valid,2996-01-01"
 	n := newOfflineConnector(t)
-	n.store.positiveSince.Store(1) // positive coverage began long ago
 	n.cfg.DailyChangeLimit = 10
 	n.assertDatedSync("abcd,valid,2997-01-01", "valid+end valid+end valid+end valid+end")
 
@@ -164,36 +162,23 @@ func TestUpgradeKeepsRowsWithUnreadableExpiry(t *testing.T) {
 	trusttest.Must(0, w.commit(false))
 
 	n.assertDatedSync("abcd,valid,soon", "[bad-time]")
-	n.assertDatedSync("a,valid,2999-01-01 bcd,valid,soon", "[bad-time]")
+	n.assertDatedSync("a,valid,2999-01-01 bcd,valid,soon", "valid+end [bad-time]")
 	n.assertDatedSync("abcd,valid,soon", "other [bad-time] [malformed]")
 }
 
-// The renewals of a, b and c are held. An officer gives a and d an earlier date. The renewal of d is read
-// after that, but before the log, so it may be the later of the two.
-func TestOfficersDateWithdrawsOnlyHeldRenewals(t *testing.T) {
+// The renewals of a, b and c are held. An officer then gives a and d an earlier date, and the table renews
+// d after that. The export has no times, so only the times of its reads show the order.
+func TestOfficersDateOutlastsOnlyEarlierRenewals(t *testing.T) {
 	const renewedRows = "abcd,valid,2999-01-01 efg,valid"
 	n := newOfflineConnector(t)
 	n.assertDatedSync("abcd,valid,2020-01-01 efg,valid", "valid+end valid+end valid+end valid+end")
 	n.assertDatedSync("abc,valid,2999-01-01 d,valid,2020-01-01 efg,valid", "[held] [unconfirmed]")
 	n.assertDatedSync("officer ad,valid,2021-01-01", "valid+end valid+end")
 
-	n.cfg.Source = newExport([]string{"expires"}, renewedRows)
+	laterExport := newExport([]string{"expires"}, renewedRows)
+	laterExport.ExportedAt = time.Now().Add(2 * time.Second)
+	n.cfg.Source = laterExport
 	trusttest.Must(0, n.refreshTableCopy())
-
-	expiries := map[trust.Subject]trust.Time{}
-	v := n.store.newView()
-	for r := range v.rows(tablePending) {
-		for _, e := range v.History(r.Key.Kind(), r.Key.Subject()) {
-			if rules.StatesExpiryByPerson(e, n.cfg.SourceName) {
-				expiries[e.Subject] = e.Expires
-			}
-		}
-	}
-
-	trusttest.Must(0, v.close())
-	w := n.store.newWriteBatch()
-	trusttest.Must(0, n.withdrawHeldRenewals(w, expiries))
-	trusttest.Must(0, w.commit(false))
 
 	n.assertDatedSync("confirm "+renewedRows, "valid+end valid+end valid+end [by-person]")
 }

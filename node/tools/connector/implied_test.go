@@ -100,7 +100,7 @@ func testLowerVersions(o *office) {
 	}
 
 	o.assertExportSends(97, rows...)
-	o.assertStatuses("superseded superseded cancelled - -")
+	o.assertStatuses("superseded superseded cancelled - unlisted")
 	o.assertStatusesByID(o.versionID(1, 2), "valid", o.versionID(2, 2), "valid", o.versionID(10, 2), "superseded")
 	o.assertReportedProblems()
 
@@ -135,7 +135,7 @@ func testReplacementsAfterPenalty(o *office) {
 	subject := o.lookUpSubject(o.versionID(1, 2)) // by its identifier, the node would supersede version 1
 	reinstatement := api.Events{Authority: o.Code, Events: []api.Event{{Subject: &subject, Status: "valid"}}}
 	must(o.node.PushEvents(o.Context(), o.Token, reinstatement))
-	o.assertExportSends(1, rows...) // the affirmation
+	o.assertExportSends(2, rows...) // the date and the affirmation
 	o.assertReportedProblems()
 
 	// The officer is asked only once, even if the row is missing for a while.
@@ -201,12 +201,12 @@ func testExpiryDates(o *office) {
 		}
 	}
 
-	assertDatesSend(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
-	o.assertStatuses("expired expired valid - -")
+	assertDatesSend(5, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
+	o.assertStatuses("expired expired - - -")
 	assertLoggedExpiry(0, "2020-01-01T15:59:59Z")
 	assertLoggedExpiry(2, soon)
-	assertDatesSend(3, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
-	o.assertStatuses("valid valid other - -")
+	assertDatesSend(4, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
+	o.assertStatuses("valid valid other valid -")
 	assertLoggedExpiry(0, "2999-01-01T15:59:59Z")
 	assertLoggedExpiry(1, neverExpires)
 	assertLoggedExpiry(2, soon)
@@ -237,12 +237,13 @@ func testMassChangeOfExpiry(o *office) {
 	o.assertExportSends(30, o.rowsWithExpiry(30, "2020-01-01")...)
 	assertExpiryIsHeld("长期", 0)
 	o.loseState()
+	waitForNextSecond()
 	o.assertExportSends(30, o.rowsWithExpiry(30, "2999-01-01")...)
 	assertExpiryIsHeld("2020-01-01", 30)
 }
 
 func testOfficersExpiry(o *office) {
-	o.assertExportSends(0, o.rowsWithExpiry(1, "2998-01-01")...)
+	o.assertExportSends(1, o.rowsWithExpiry(1, "2998-01-01")...)
 	now := trust.TimeOf(time.Now())
 	ending := api.Event{Identifier: o.licenceID(0), Status: "valid", Effective: new(now - 7200), Expires: now - 3600}
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{ending}}))
@@ -253,6 +254,7 @@ func testOfficersExpiry(o *office) {
 	o.assertStatuses("expired")
 
 	o.assertExportSends(0, o.rowsWithExpiry(1, "2020-01-01")...)
+	waitForNextSecond()
 	o.assertExportSends(1, o.rowsWithExpiry(1, "2999-01-01")...)
 	o.assertStatuses("valid")
 	o.assertReportedProblems()
@@ -269,7 +271,7 @@ func testLinkedFiles(o *office) {
 		o.Errorf("the file is linked to %v, want its licence", got)
 	}
 
-	o.assertStatuses("- valid")
+	o.assertStatuses("unlisted -")
 	o.assertVerdict("valid", file)
 	o.stateAsOfficer(1, "revoked")
 	o.assertExportSends(0, "identifier,file,status,expires", o.licenceID(1)+","+path+",valid,长期")

@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -204,12 +205,8 @@ func testDateColumns(o *office) {
 	defer closeConnector()
 
 	must(c.RunPass(o.Context()))
-	batches := must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches
-	if len(batches) != 1 {
-		o.Fatalf("the first load has sent %d batches, want 1 with the expiry date", len(batches))
-	}
-
-	if got := must(batches[0].Entries())[0].Expires.String(); got != "2025-06-30T15:59:59Z" {
+	expiresAt := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(1))).Expires
+	if got := expiresAt.String(); got != "2025-06-30T15:59:59Z" {
 		o.Errorf("expiry = %s, want the end of 2025-06-30 in Beijing", got)
 	}
 

@@ -16,10 +16,10 @@ import (
 // When an officer suspends or revokes one file, package statement passes the status on to the
 // subject. The status thus reaches every copy, including those that the system generates later.
 //
-// The connector itself writes adverse statuses and expiry dates only against files, because an
-// officer cannot name a key and so could not correct them. It keeps a row for each key only to
-// report an officer's status that contradicts the table, and to lift a suspension; see
-// replacementProblem.
+// The connector writes the table's adverse statuses and expiry dates only against files, because
+// an officer cannot name a key and so could not correct them. It keeps a row for each key to report
+// an officer's status that contradicts the table, to lift a suspension (see replacementProblem), and
+// to stop the key (see withStops).
 
 // isEmptyCell reports whether text is empty or stands for a missing value. Exports from MySQL and
 // PostgreSQL write NULL as \N.
@@ -59,4 +59,37 @@ func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (rules.Row, error) {
 	}
 
 	return r, err
+}
+
+// withStops wraps visit for a source row whose file contains an identifier. If the row's key stops that
+// identifier, the licence's row is marked as stopped. If the identifier stops the key, a stopped row for the key
+// is added. See rules.View.Stops.
+//
+// A row with a final status has ended only its own file, and the key may have passed to a new licence.
+func (p *rowParser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (func(rules.Row) error, error) {
+	if p.logView == nil || !isUsableLicenceKey(sourceRow.Fields[source.ColumnLicenceKey]) {
+		return visit, nil
+	}
+
+	keyRow, err := p.parseLicenceKey(sourceRow)
+	if err != nil || keyRow.Status.IsFinal() {
+		return visit, err
+	}
+
+	isStoppedByKey := p.logView.Stops(&keyRow)
+	keyRow.IsStopped = true
+	return func(r rules.Row) error {
+		if r.IsUnnamed() || r.ImpliedByHigherVersion {
+			return visit(r)
+		}
+
+		if p.logView.Stops(&r) {
+			if err := visit(keyRow); err != nil {
+				return err
+			}
+		}
+
+		r.IsStopped = isStoppedByKey
+		return visit(r)
+	}, nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
 )
 
 // A PassOutcome is the state after a pass. For a store, Rows counts the whole table, the other numbers and
@@ -14,13 +16,15 @@ type PassOutcome struct {
 	Reported int   `json:"reported"`      // lines of the report
 	Hold     *Hold `json:"held,omitzero"` // the change that is waiting for ConfirmHold
 
-	// Stale is set if the rows are older than the heartbeat interval, as when an export was not renewed.
-	// Their heartbeat is overdue on arrival.
+	// Stale is set if the rows are older than the heartbeat interval, as when an export was not renewed
+	// or a standby has stopped. They cannot keep the authority's licences valid.
 	Stale bool `json:"stale,omitzero"`
 
-	// AbsentTypes lists the codes of the granted types that have no row. It is set only until the
-	// source's first heartbeat.
-	AbsentTypes []string `json:"absentTypes,omitzero"`
+	// Undated counts the valid rows that have an identifier and no expiry date. Their files are valid only
+	// if they state one.
+	Undated int `json:"undated,omitzero"`
+	// IsListing is set while some valid rows still wait for their listing.
+	IsListing bool `json:"listing,omitzero"`
 
 	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
 	Reasons  ReasonSummary  `json:"reasons,omitzero"`  // set by a dry run
@@ -44,8 +48,8 @@ type StoreCounts struct {
 	Failing  int `json:"failing"`
 	Loading  int `json:"loading"`
 
-	StrayRows      int `json:"strayRows"`
-	StraysNotValid int `json:"straysNotValid"`
+	StrayRows   int `json:"strayRows"`
+	ValidStrays int `json:"validStrays"`
 }
 
 // An AuthorityState summarizes how an authority of a store is doing.
@@ -56,7 +60,7 @@ const (
 	StateUpToDate AuthorityState = "up-to-date"
 	StateWaiting  AuthorityState = "waiting" // for a confirmation; see Hold
 	StateFailing  AuthorityState = "failing"
-	StateLoading  AuthorityState = "loading" // its first comparison since the start has not finished
+	StateLoading  AuthorityState = "loading" // its first comparison since the start, or its listing, has not finished
 )
 
 // An AuthorityOutcome is the state of one authority of a store.
@@ -67,14 +71,11 @@ type AuthorityOutcome struct {
 	Error     string         `json:"error,omitzero"` // why the state is StateFailing
 
 	// These are as in PassOutcome.
-	Rows        int      `json:"rows"`
-	Sent        int      `json:"sent"`
-	Reported    int      `json:"reported"`
-	Hold        *Hold    `json:"held,omitzero"`
-	AbsentTypes []string `json:"absentTypes,omitzero"`
-
-	// WithoutPositiveCoverage is set if a licence counts as valid although the authority has no row for it.
-	WithoutPositiveCoverage bool `json:"withoutPositiveCoverage,omitzero"`
+	Rows     int   `json:"rows"`
+	Sent     int   `json:"sent"`
+	Reported int   `json:"reported"`
+	Hold     *Hold `json:"held,omitzero"`
+	Undated  int   `json:"undated,omitzero"`
 }
 
 // tableCounts holds what the last comparison of a store has counted.
@@ -87,13 +88,16 @@ type tableCounts struct {
 type tenantStatus struct {
 	outcome       PassOutcome
 	authority     *authorityInfo // may be nil
-	err           error          // see tenant.err
+	err           error          // see tenant.failure
 	comparisonErr error
 	acceptedRows  int // see syncState.Rows
 	hasSent       bool
 	expiresAt     time.Time // when its last heartbeat becomes overdue; zero if no heartbeat is expected
 
 	canPoll            bool
+	hasListingsToSend  bool
+	lastListingTurn    time.Time
+	isStandbyBehind    bool
 	needsReconcile     bool
 	needsOneComparison bool // the tenant is in order, except that it has missed or lost a comparison
 	awaitsRepair       bool // the tenant needs a comparison after somebody has repaired something
@@ -101,26 +105,47 @@ type tenantStatus struct {
 
 func (s *tenantStatus) hasLostRace() bool { return errors.Is(s.err, errLogChanged) }
 
+// failure returns why the tenant has not sent all that it should, or nil.
+func (t *tenant) failure() error {
+	switch {
+	case t.err != nil:
+		return t.err
+	case t.backlog.err != nil:
+		return t.backlog.err
+	case t.hasSent && t.authority != nil && !t.canVouch():
+		return t.authority.checkHeartbeatInterval()
+	}
+
+	return nil
+}
+
 // publishStatus must be called under the tenant's lock.
 func (t *tenant) publishStatus() {
 	status := &tenantStatus{
 		outcome:        t.outcome,
 		authority:      t.authority,
-		err:            t.err,
+		err:            t.failure(),
 		comparisonErr:  t.comparisonErr,
 		acceptedRows:   t.store.Rows,
 		hasSent:        t.hasSent,
 		canPoll:        t.canPoll(),
 		needsReconcile: t.needsReconcile,
+
+		hasListingsToSend: t.hasListingsToSend(),
+		lastListingTurn:   t.backlog.lastTurnAt,
 	}
+	status.outcome.IsListing = t.backlog.hasRows
 	status.outcome.Sent = t.totalSent
 	status.outcome.Statuses = t.sentByStatus
 	if t.lastComparison != nil {
 		status.outcome.Rows = t.lastComparison.rowCount
 		status.outcome.Reasons = t.lastComparison.reasons
-		status.outcome.AbsentTypes = t.absentTypes()
+		status.outcome.Undated = t.lastComparison.undatedCount
 		interval := t.lastComparison.authority.heartbeatInterval()
-		status.outcome.Stale = interval != 0 && !t.cfg.DryRun && time.Since(t.lastComparison.AsOf) > interval
+		standby := t.lastComparison.Standby
+		isOld := time.Since(t.lastComparison.AsOf) > interval || standby == source.StandbyOfUnknownAge
+		status.outcome.Stale = interval != 0 && !t.cfg.DryRun && isOld
+		status.isStandbyBehind = standby == source.StandbyBehind || standby == source.StandbyOfUnknownAge
 	}
 
 	expectsHeartbeat := t.hasSent && !t.cfg.DryRun && !t.outcome.Hold.stopsHeartbeat()
@@ -157,7 +182,7 @@ func (c *Connector) currentOutcome() PassOutcome {
 
 	for _, stray := range counts.strays {
 		store.StrayRows += stray.Rows
-		store.StraysNotValid += stray.NotValid
+		store.ValidStrays += stray.Valid
 	}
 
 	return total
@@ -167,7 +192,9 @@ func (c *Connector) currentOutcome() PassOutcome {
 func (o *PassOutcome) add(other *PassOutcome) {
 	o.Sent += other.Sent
 	o.Reported += other.Reported
+	o.Undated += other.Undated
 	o.Stale = o.Stale || other.Stale
+	o.IsListing = o.IsListing || other.IsListing
 	o.Reasons.merge(&other.Reasons)
 	for status, count := range other.Statuses {
 		if o.Statuses == nil {
@@ -195,16 +222,15 @@ func (s *StoreOutcome) add(a AuthorityOutcome) {
 // describe returns the state of a store's tenant. It needs no lock.
 func (t *tenant) describe(status *tenantStatus) AuthorityOutcome {
 	a := AuthorityOutcome{
-		Authority:   t.code,
-		Rows:        int(t.routedRows.Load()),
-		Sent:        status.outcome.Sent,
-		Reported:    status.outcome.Reported,
-		Hold:        status.outcome.Hold,
-		AbsentTypes: status.outcome.AbsentTypes,
+		Authority: t.code,
+		Rows:      int(t.routedRows.Load()),
+		Sent:      status.outcome.Sent,
+		Reported:  status.outcome.Reported,
+		Hold:      status.outcome.Hold,
+		Undated:   status.outcome.Undated,
 	}
 	if status.authority != nil {
 		a.Name = status.authority.Name
-		a.WithoutPositiveCoverage = t.store.positiveSince.Load() == 0
 	}
 
 	switch err := status.failure(); {
@@ -213,7 +239,7 @@ func (t *tenant) describe(status *tenantStatus) AuthorityOutcome {
 		a.Error = err.Error()
 	case a.Hold != nil:
 		a.State = StateWaiting
-	case !status.hasSent:
+	case !status.hasSent, status.outcome.IsListing:
 		a.State = StateLoading
 	default:
 		a.State = StateUpToDate
@@ -224,6 +250,8 @@ func (t *tenant) describe(status *tenantStatus) AuthorityOutcome {
 
 var errStaleRows = errors.New("the rows are older than the heartbeat interval; export the table again, or ask the operator for a longer interval")
 
+var errStandbyBehind = errors.New("the rows are older than the heartbeat interval, because the database is a standby that has stopped following its primary; repair its replication, or read the primary")
+
 var errHeartbeatOverdue = errors.New("the heartbeat is overdue, because no recent comparison has finished; if that lasts, check the speed of the database, the files and the link to the nodes")
 
 // failure returns why the tenant cannot keep its licences valid, apart from a hold, or nil.
@@ -233,6 +261,8 @@ func (s *tenantStatus) failure() error {
 		return s.err
 	case s.comparisonErr != nil:
 		return s.comparisonErr
+	case s.outcome.Stale && s.isStandbyBehind:
+		return errStandbyBehind
 	case s.outcome.Stale && !s.canPoll:
 		return errStaleRows
 	case !s.expiresAt.IsZero() && time.Now().After(s.expiresAt): // a tenant that is stuck publishes nothing

@@ -29,12 +29,8 @@ type rowParser struct {
 	zone         *time.Location
 	now          time.Time
 	store        *store                               // for its file records
-	logView      *storeView                           // for IsSupersessionUndone; nil if the log has no events
+	logView      *storeView                           // nil if the log has no events
 	isListed     func(authority string) (bool, error) // whether the trust list has an anchor for it
-
-	// foundTypes holds the granted types that occur in the identifiers. "" stands for all other
-	// types, which bounds the size.
-	foundTypes map[string]bool
 
 	unmappedWords map[string]bool // stops growing above maxUnmappedWords
 
@@ -69,6 +65,7 @@ func (p *rowParser) parse(
 	if sourceRow.Malformed {
 		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
 		r.StatusChangedAt = rules.UnknownChangeTime
+		r.ExpiryChangedAt = rules.UnknownChangeTime
 	} else {
 		p.parseTimes(sourceRow, &r)
 		if !isKnownStatus && len(p.unmappedWords) <= maxUnmappedWords {
@@ -87,7 +84,7 @@ func (p *rowParser) parse(
 		r.SourceStatus = ""
 	}
 
-	if r.IsUnnamed() { // the status decides whether the row holds back issuer heartbeats
+	if r.IsUnnamed() { // the report shows the status
 		r.Status = status
 		r.SpellingChecksum = 1
 	}
@@ -257,12 +254,6 @@ func (p *rowParser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 		r.Flaw = rules.ProblemLowerVersions
 	}
 
-	if p.grantedTypes[licence.Type] {
-		p.foundTypes[licence.Type] = true
-	} else if isParsed {
-		p.foundTypes[""] = true
-	}
-
 	if len(p.subjectKeys) == 1 {
 		return p.subjectKeys[0].Subject(r.Name), nil
 	}
@@ -285,6 +276,7 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.HasBadEffective = true
 		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
 		r.StatusChangedAt = rules.UnknownChangeTime
+		r.ExpiryChangedAt = rules.UnknownChangeTime
 		return
 	}
 
@@ -324,7 +316,10 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.StatusChangedAt = max(changedAt.UnixMicro(), rules.UnknownChangeTime)
 	case !effectiveAt.IsZero() && !effectiveAt.After(maxTime):
 		r.StatusChangedAt = effectiveAt.UnixMicro()
+		return // that time says nothing about the expiry date
 	}
+
+	r.ExpiryChangedAt = r.StatusChangedAt
 }
 
 // A row of the source with a 证照标识 implies a row for each lower version. Package statement has
@@ -347,6 +342,7 @@ func (p *rowParser) emitWithImpliedRows(r *rules.Row, visit func(rules.Row) erro
 			Status:                 statuslog.StatusSuperseded,
 			EffectiveAt:            r.EffectiveAt,
 			StatusChangedAt:        r.StatusChangedAt,
+			ExpiryChangedAt:        r.ExpiryChangedAt,
 			ImpliedByHigherVersion: true,
 		}
 		subject, err := p.resolveIdentifier(&lowerRow)

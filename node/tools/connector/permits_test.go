@@ -152,7 +152,7 @@ func (o *permitOffice) assertIssuerExits(wantCode int, args ...string) string {
 func (o *permitOffice) suspendByHand(file pdfbuild.File) {
 	o.Helper()
 	o.assertIssuerExits(0, "suspend", o.saveFile(file))
-	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+	waitForNextSecond()
 }
 
 // loadLongAgo makes a pass whose heartbeat is already overdue. No licence is valid until the
@@ -265,7 +265,8 @@ func officerAddsIdentifier(o *permitOffice) {
 
 	o.assertIssuerExits(0, "affirm", o.saveFile(resealed), "--identifier", o.licenceID(1))
 	o.assertIssuerExits(1, "affirm", o.saveFile(resealed), "--expires", "never") // the date still belongs to the table
-	o.assertPassSends(0)
+	o.assertPassSends(1)                                                         // the identifier has no row
+	o.assertVerdict("credential-status-other", o.fileA, resealed)
 	o.assertIssuerExits(0, "revoke", o.licenceID(1))
 	o.assertVerdict("credential-revoked", o.fileA, resealed)
 }
@@ -444,15 +445,13 @@ func listOfChanges(o *permitOffice) {
 
 func wholeFileChecksums(o *permitOffice) {
 	o.addRow(2, o.fileB, futureDate)
-	o.loadLongAgo(1)
-	// The exit code reports the overdue heartbeat.
-	o.assertIssuerExits(2, "affirm", o.saveFile(o.fileA), "--unlisted", "--expires", futureDate)
+	o.assertPassSends(1)
 
-	o.execSQL("INSERT INTO $T (n, id, zt) VALUES (1, '%s', '吊销')", sm3.Sum(o.fileA.Data))
+	o.execSQL("INSERT INTO $T (n, id, zt) VALUES (1, '%s', '正常')", sm3.Sum(o.fileA.Data))
 	o.selectColumns("pdf AS file, id AS digest, expires")
-	o.assertPassHoldsAndSends(0)
+	o.assertPassSends(0)
 	o.assertReportedProblems("bad-digest")
-	o.assertOverdue(o.fileA)
+	o.assertVerdict("file-status-not-stated", o.fileA)
 }
 
 func manyRenewals(o *permitOffice) {

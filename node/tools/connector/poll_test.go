@@ -119,7 +119,7 @@ func TestWhichWorkersSend(t *testing.T) {
 	} {
 		c, first, _, _ := newPollingStore(t)
 		first.store.Rows = test.acceptedRows
-		first.store.TypesChecked = test.hasHeartbeat
+		first.store.HasSentHeartbeat = test.hasHeartbeat
 		w := first.store.newWriteBatch()
 		for i := range test.pendingRows {
 			w.setRow(tablePending, &rules.Row{Key: rules.RowKey{byte(i >> 8), byte(i)}})
@@ -139,7 +139,7 @@ func TestWhichWorkersSend(t *testing.T) {
 func TestLargeSharesAreStoredByOtherWorkers(t *testing.T) {
 	c, first, _, _ := newPollingStore(t)
 	first.store.Rows = 1
-	first.store.TypesChecked = true
+	first.store.HasSentHeartbeat = true
 	<-dispatch(c, c.pools.polls, []*tenant{first}, func(j *job, tenant *tenant) {
 		s := newPoll(tenant)
 		s.shares[tenant] = &share{rowCount: maxShortJobRows + 1}

@@ -14,6 +14,8 @@ type ProgressCallbacks struct {
 	// OnSend is called with the number of changed rows that a pass has processed. In a store, it is
 	// called with the number of rows that the first comparison has processed.
 	OnSend func(done, total uint64)
+	// OnList is called with the number of listings that RunPass has sent from the backlog. total is always 0.
+	OnList func(done, total uint64)
 	// OnPassDone is called at the end of each pass.
 	OnPassDone func()
 }
@@ -49,6 +51,14 @@ func (t *tenant) trackSendProgress(v *storeView) (advance func()) {
 	return func() {
 		done++
 		report(done, total)
+	}
+}
+
+// reportListings adds to the number of listings that have been sent from the backlog.
+func (c *Connector) reportListings(count int) {
+	done := c.listedCount.Add(uint64(count))
+	if report := c.cfg.Progress.OnList; report != nil && !c.isService {
+		report(done, 0)
 	}
 }
 

@@ -23,7 +23,9 @@ type remarkRecorder struct {
 
 func (r *remarkRecorder) Append(ctx context.Context, number uint64, events []statuslog.Event) error {
 	for _, e := range events {
-		r.remarks = append(r.remarks, e.Reason+"|"+e.SourceStatusCode)
+		if e.Status != statuslog.StatusValid {
+			r.remarks = append(r.remarks, e.Reason+"|"+e.SourceStatusCode)
+		}
 	}
 
 	return r.Signer.Append(ctx, number, events)

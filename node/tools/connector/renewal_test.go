@@ -90,11 +90,12 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			expired: true,
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInFakeTime(t, name, func(t *testing.T) {
 			n := newOfflineConnector(t)
-			n.authority = newParserWithKeys(2).authorityInfo
+			n.authority.provinceInfo = newParserWithKeys(2).provinceInfo
 			columns := []string{"digest", "expires"}
 			for _, rows := range c.steps {
+				time.Sleep(time.Second)
 				n.syncRows(columns, rows)
 			}
 
@@ -176,8 +177,8 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{rows: "?" + second + ",2020-01-01 ?" + first + ",", want: both + " [bad-time]"},
 		},
 		"it keeps its own licence": {
-			{rows: "a" + first + ",长期", want: "affirmation-valid valid"},
-			{rows: "a,valid b" + second + ",长期", want: "affirmation-valid valid"},
+			{rows: "a" + first + ",长期", want: "affirmation-valid valid+end"},
+			{rows: "a,valid b" + second + ",长期", want: "affirmation-valid valid+end"},
 		},
 	}.runWithColumns(t, "digest", "expires")
 }
@@ -192,9 +193,9 @@ func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
 	first := rangeText(1)
 	syncScenarios{
 		"it is reported and not affirmed": {
-			{rows: "a,valid,长期," + first, want: "affirmation-valid valid"},
+			{rows: "a,valid,长期," + first, want: "affirmation-valid valid+end"},
 			{rows: "officer a,revoked", want: "revoked"},
-			{rows: "b,valid,长期," + first + "+" + rangeText(2), want: "valid [by-person]"},
+			{rows: "b,valid,长期," + first + "+" + rangeText(2), want: "valid+end [by-person]"},
 		},
 	}.runWithColumns(t, "expires", "digest")
 }

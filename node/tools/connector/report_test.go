@@ -10,17 +10,17 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Each export replaces a revocation under a printed number, so the file of dropped statuses grows twice.
+// The revocations of all licences are held twice and then taken back, so the file of dropped statuses grows twice.
 func TestReportsAreSafeInSpreadsheets(t *testing.T) {
 	n := newOfflineConnector(t)
-	for i := range 3 {
-		rows := numberedRows(1, 5, "$ID,正常") + numberedRows(i, i, "31011520260001234$N,吊销")
-		n.syncFile(exportOf("identifier,status", rows))
+	for _, status := range []string{"正常", "吊销", "正常", "吊销", "正常"} {
+		rows := numberedRows(1, 5, "0000000000000000000000000000000$N,"+status) + "310115202600012342,吊销\n"
+		n.syncFile(exportOf("handle,status", rows))
 	}
 
 	for name, want := range map[string]string{
 		ReportFile:          "\n'310115202600012342,",
-		DroppedStatusesFile: "\n'310115202600012341,",
+		DroppedStatusesFile: "\n'00000000000000000000000000000001,",
 	} {
 		text := string(trusttest.Must(os.ReadFile(filepath.Join(n.dir, name))))
 		if strings.LastIndex(text, sheet.ByteOrderMark) != 0 {

@@ -24,7 +24,7 @@ type StrayCount struct {
 	// credit codes, because a misplaced cell may be personal data.
 	Authority string `json:"authority"`
 	Rows      int    `json:"rows"`
-	NotValid  int    `json:"notValid"` // the rows whose status is adverse or unknown
+	Valid     int    `json:"valid"` // the rows that say valid; their licences are not listed
 }
 
 // maxStrayCodes bounds the memory for strays. The rows under additional codes count as having none.
@@ -114,7 +114,7 @@ func (r *router) route(ctx context.Context, row *source.Row) error {
 //
 // An identifier takes precedence over the column, because only its issuer can report the licence's
 // status, and after a merger the column often names the successor. That holds even if the issuer is not
-// connected. Its row would be of no use to the column's authority, and would stop that authority's heartbeat.
+// connected. Its row would be of no use to the column's authority.
 func (r *router) findOwner(ctx context.Context, row *source.Row) (string, error) {
 	column := strings.ToUpper(normaliseText(row.Fields[source.ColumnAuthority]))
 	cell := row.Fields[source.ColumnIdentifier]
@@ -164,8 +164,8 @@ func (r *router) countStray(code string, isValid bool) {
 	count := r.strays[code]
 	count.Authority = code
 	count.Rows++
-	if !isValid {
-		count.NotValid++
+	if isValid {
+		count.Valid++
 	}
 
 	r.strays[code] = count

@@ -98,7 +98,7 @@ func TestStraysAreCountedByStatus(t *testing.T) {
 	s := c.readTable(t.Context(), time.Time{})
 	defer s.close()
 
-	if want := []StrayCount{{Rows: 4, NotValid: 3}}; !slices.Equal(s.strays, want) {
+	if want := []StrayCount{{Rows: 4, Valid: 1}}; !slices.Equal(s.strays, want) {
 		t.Errorf("strays = %+v, want %+v", s.strays, want)
 	}
 }

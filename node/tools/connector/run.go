@@ -11,10 +11,9 @@ import (
 
 const failureMessage = "cannot keep the status log up to date"
 
-// Run performs passes until ctx is done. It refuses to start unless the trust list has the
-// authority's heartbeat interval, without which nobody would notice that the connector has stopped.
-// It also returns an error if the first pass fails, which usually means a wrong setting, or if the
-// source is incomplete. Other failures are logged, as are ErrApprovalRequired and source.ErrTableChanged
+// Run performs passes until ctx is done, and sends listings in the pauses between them. It returns an
+// error if the first pass fails, which usually means a wrong setting or a missing heartbeat interval, or if
+// the source is incomplete. Other failures are logged, as are ErrApprovalRequired and source.ErrTableChanged
 // even in the first pass, and no issuer heartbeat is sent while they last.
 //
 // For a store, Run ends only if such a failure concerns every authority. Its passes do not wait for a
@@ -22,15 +21,16 @@ const failureMessage = "cannot keep the status log up to date"
 func (c *Connector) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	c.skipsBusyTenants = c.isStore()
-	c.requiresInterval.Store(true)
+	c.isService = true
 	defer func() {
 		cancel()
 		c.cancelComparison()
 		c.goroutines.Wait()
 		c.skipsBusyTenants = false
+		c.isService = false
 	}()
 
-	log := runLog{connector: c, hadInterval: true}
+	log := runLog{connector: c}
 	for hasStarted := false; ; {
 		startedAt := time.Now()
 		outcome, err := c.runServicePass(ctx)
@@ -55,16 +55,21 @@ func (c *Connector) Run(ctx context.Context) error {
 			log.recordPass(&outcome, err)
 		}
 
-		if delay.Sleep(ctx, c.pauseAfterPass(time.Since(startedAt), isFirstPass, awaitsUpgrade)) != nil {
+		pause := c.pauseAfterPass(time.Since(startedAt), isFirstPass, awaitsUpgrade)
+		nextPassAt := time.Now().Add(pause)
+		c.sendListings(ctx, pause)
+		if delay.Sleep(ctx, time.Until(nextPassAt)) != nil {
 			return nil
 		}
 	}
 }
 
-// runServicePass is RunPass, except that it waits for no comparison if c skips busy tenants.
+// runServicePass is a pass without listings. It waits for no comparison if c skips busy tenants.
 func (c *Connector) runServicePass(ctx context.Context) (PassOutcome, error) {
 	if !c.skipsBusyTenants {
-		return c.RunPass(ctx)
+		err := c.sendChanges(ctx)
+		c.reportPassDone()
+		return c.currentOutcome(), err
 	}
 
 	c.collectComparison()
@@ -106,13 +111,11 @@ type runLog struct {
 	connector   *Connector
 	isReady     bool   // the last pass has succeeded
 	lastFailure string // the error that was logged last; empty once a pass succeeds
-	hadInterval bool
 	storeCounts StoreCounts
 }
 
 func (l *runLog) recordPass(outcome *PassOutcome, err error) {
-	c := l.connector
-	log := c.cfg.Log
+	log := l.connector.cfg.Log
 	switch {
 	case err != nil && err.Error() != l.lastFailure:
 		l.lastFailure = err.Error()
@@ -125,16 +128,6 @@ func (l *runLog) recordPass(outcome *PassOutcome, err error) {
 	l.isReady = err == nil
 	if store := outcome.Store; store != nil {
 		l.recordStore(store.StoreCounts)
-		return
-	}
-
-	if authority := c.members.Load().tenants[0].status.Load().authority; err == nil && authority != nil {
-		intervalErr := authority.checkHeartbeatInterval()
-		if l.hadInterval && intervalErr != nil { // stopping now would lose the revocations too
-			log.Error("the heartbeat interval was removed from the trust list", "error", intervalErr)
-		}
-
-		l.hadInterval = intervalErr == nil
 	}
 }
 
@@ -148,5 +141,5 @@ func (l *runLog) recordStore(counts StoreCounts) {
 	l.storeCounts = counts
 	l.connector.cfg.Log.Info("the state of the authorities has changed",
 		"upToDate", counts.UpToDate, "waiting", counts.Waiting, "failing", counts.Failing, "loading", counts.Loading,
-		"strayRows", counts.StrayRows, "straysNotValid", counts.StraysNotValid)
+		"strayRows", counts.StrayRows, "validStrays", counts.ValidStrays)
 }

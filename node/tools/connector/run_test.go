@@ -31,7 +31,7 @@ import (
 func TestRuns(t *testing.T) {
 	w := startWorld(t, config.Rate{}, noSecondOfficer)
 	for name, test := range map[string]func(*office){
-		"Run fails and sends nothing without a heartbeat interval":     testRunNeedsInterval,
+		"without a heartbeat interval, only adverse changes are sent":  testRunNeedsInterval,
 		"single revocations are sent while a mass change is withheld":  testRevocationsDuringHold,
 		"two sources do not undo the events of each other":             testTwoSources,
 		"a connector stops sending once a copy of its state has run":   testCopiedState,
@@ -71,11 +71,17 @@ func testRunNeedsInterval(o *office) {
 		o.Errorf("Run() = %v, want an error with the operator's command", err)
 	}
 
-	if got := len(o.countEventsBySubject()); got > 0 {
-		o.Errorf("%d licences have events, want none", got)
-	}
+	o.assertStatuses("revoked unlisted")
 
-	o.assertPassSends(1) // a person sees its exit code
+	for _, step := range []struct{ word, want string }{{"暂扣", "suspended"}, {"正常", "suspended"}} {
+		waitForNextSecond()
+		o.setExport(o.hundredRowsStartingWith("吊销", step.word)...)
+		if _, err := o.runPass(); err == nil {
+			o.Errorf("RunPass() with the row %s succeeds, want an error", step.word)
+		}
+
+		o.assertStatuses("revoked " + step.want + " unlisted")
+	}
 }
 
 // testRevocationsDuringHold has single revocations between two mass changes that nobody confirms.
@@ -153,7 +159,7 @@ func testDryRun(o *office) {
 		}
 	}
 
-	assertDryRun("map[revoked:1 suspended:2]", notHeld, "吊销", "暂扣", "暂扣")
+	assertDryRun("map[revoked:1 suspended:2 valid:97]", notHeld, "吊销", "暂扣", "暂扣")
 	if !o.fetchProfile().Overdue {
 		o.Error("a dry run has sent an issuer heartbeat")
 	}
@@ -307,7 +313,7 @@ func testRestoredCluster(o *office) {
 	))
 	must(0, n.Start())
 	must(0, nodetest.WaitForReady(ctx, n))
-	o.assertStatuses("-")
+	o.assertStatuses("unlisted")
 	must(c.RunPass(ctx))
 	o.assertStatuses("revoked")
 	if p := o.fetchProfile(); !p.Overdue || !p.HasSource("archive") {

@@ -14,7 +14,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
-	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 var (
@@ -63,7 +62,6 @@ func TestComparisonUrgency(t *testing.T) {
 		}, 0},
 		"its table looks incomplete": {func(t *tenant) { t.outcome.Hold = &Hold{} }, 0.5},
 		"its mass change is held":    {func(t *tenant) { t.outcome.Hold = &Hold{Contained: true} }, 0},
-		"a row names no licence":     {func(t *tenant) { t.outcome.Hold = &Hold{Unnamed: 1} }, 0},
 		"some files have no row":     {func(t *tenant) { t.outcome.Hold = &Hold{WithoutRow: 1} }, 0},
 		"the node is down":           {func(t *tenant) { t.finishPoll(errNodeDown) }, 0.5},
 		"its comparisons fail": {func(t *tenant) {
@@ -399,21 +397,6 @@ func TestServiceLogsOnlyChanges(t *testing.T) {
 	} {
 		log.Reset()
 		l.recordPass(&PassOutcome{Store: &StoreOutcome{StoreCounts: step.counts}}, step.err)
-		assertLogged(t, fmt.Sprint("pass ", i+1), log, step.want)
-	}
-}
-
-func TestRemovedIntervalIsLoggedOnce(t *testing.T) {
-	c, first, _, log := newPollingStore(t)
-	l := runLog{connector: c, hadInterval: true, isReady: true}
-	for i, step := range []struct {
-		interval uint32
-		want     string
-	}{{900, ""}, {0, "interval was removed"}, {0, ""}} {
-		log.Reset()
-		first.authority.Interval = step.interval
-		first.authority.Anchors = []list.Anchor{{ID: "office"}}
-		l.recordPass(&PassOutcome{}, nil)
 		assertLogged(t, fmt.Sprint("pass ", i+1), log, step.want)
 	}
 }

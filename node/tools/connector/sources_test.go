@@ -6,24 +6,21 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A source that is missing a granted type, or was taken over, is held until a person confirms it.
+// A source that was taken over is held until a person confirms it.
 func TestHoldsOfASource(t *testing.T) {
 	for _, c := range []struct {
-		name      string
-		highest   uint64 // the newest registered instance; this connector is instance 1
-		foundType string
-		want      Hold
+		name    string
+		highest uint64 // the newest registered instance; this connector is instance 1
+		want    Hold
 	}{
-		{"no hold", 1, "granted", Hold{}},
-		{"missing types", 1, "", Hold{LacksTypes: true}},
-		{"taken over by another instance", 2, "granted", Hold{Replaces: true, TakenOver: true}},
+		{"no hold", 1, Hold{}},
+		{"taken over by another instance", 2, Hold{Replaces: true, TakenOver: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newOfflineConnector(t)
 			n.authority.Interval = 60
-			n.authority.grantedTypes = map[string]bool{"granted": true}
 			n.store.sourceState = sourceState{Source: n.cfg.SourceName, Instance: 1, Highest: c.highest}
-			n.lastComparison = &readResult{authority: n.authority, foundTypes: map[string]bool{c.foundType: true}}
+			n.lastComparison = &readResult{authority: n.authority}
 			var got Hold
 			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {
 				trusttest.Must(0, n.recordHold(hold))

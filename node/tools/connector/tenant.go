@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
 )
 
 // A tenant is the half of a Connector that belongs to one authority: its token, its copies of the
@@ -58,11 +59,13 @@ type tenant struct {
 	hasSent            bool  // sendChanges has succeeded since the start
 	err                error // why the last attempt to send has failed, or nil
 
-	lastHeartbeatAt  time.Time
-	outcome          PassOutcome
-	totalSent        int
-	sentByStatus     map[string]int // see PassOutcome.Statuses
-	mixedFilesLogged bool           // see warnAboutTable
+	backlog backlog
+
+	lastHeartbeatAt   time.Time
+	outcome           PassOutcome
+	totalSent         int
+	sentByStatus      map[string]int // see PassOutcome.Statuses
+	undatedRowsLogged bool           // see warnAboutUndatedRows
 }
 
 // AuthorityDir returns the directory for the report and the confirmation codes of a store's authority.
@@ -153,7 +156,7 @@ func (t *tenant) isLoading() bool {
 		return false
 	}
 
-	awaitsFirstHeartbeat := t.authority.heartbeatInterval() != 0 && !t.store.TypesChecked
+	awaitsFirstHeartbeat := t.authority.heartbeatInterval() != 0 && !t.store.HasSentHeartbeat
 	return t.isFirstLoad() || awaitsFirstHeartbeat
 }
 
@@ -250,8 +253,7 @@ func (t *tenant) sendChanges(ctx context.Context, j *job) error {
 	}
 
 	isFirstLoad := t.isFirstLoad() && !t.cfg.DryRun // a dry run shows what the person would confirm
-	isNameUnconfirmed := sourceHold != nil && (sourceHold.Replaces || sourceHold.AddsSource)
-	if isNameUnconfirmed && (isFirstLoad || sourceHold.TakenOver) {
+	if sourceHold != nil && (isFirstLoad || sourceHold.TakenOver) {
 		t.outcome.Hold = sourceHold
 		t.needsReconcile = true
 		return t.recordHold(sourceHold)
@@ -271,14 +273,29 @@ func (t *tenant) sendChanges(ctx context.Context, j *job) error {
 	// A later incremental read misses deleted rows, late commits and updates that do not touch the
 	// time of change.
 	asOf := t.lastComparison.AsOf
-	canSendHeartbeat := !t.outcome.Hold.stopsHeartbeat() && t.comparisonErr == nil
-	interval := t.authority.heartbeatInterval()
-	heartbeatDue := interval != 0 && asOf.Sub(t.lastHeartbeatAt) >= min(time.Minute, interval/4)
-	if !canSendHeartbeat || !heartbeatDue || t.cfg.DryRun {
+	heartbeatDue := asOf.Sub(t.lastHeartbeatAt) >= min(time.Minute, t.authority.heartbeatInterval()/4)
+	if !t.maySendHeartbeat() || !heartbeatDue {
 		return nil
 	}
 
 	return t.sendAndRecordHeartbeat(ctx, asOf)
+}
+
+// canVouch reports whether the tenant may make licences valid. Without a heartbeat interval, they would
+// stay valid after the connector had stopped. A dry run shows what it would send with an interval.
+func (t *tenant) canVouch() bool { return t.authority.heartbeatInterval() != 0 || t.cfg.DryRun }
+
+// maySendHeartbeat reports whether the last comparison can keep the authority's licences valid.
+func (t *tenant) maySendHeartbeat() bool {
+	if t.cfg.DryRun || !t.canVouch() || t.lastComparison == nil {
+		return false
+	}
+
+	if t.lastComparison.Standby == source.StandbyOfUnknownAge {
+		return false
+	}
+
+	return !t.outcome.Hold.stopsHeartbeat() && t.comparisonErr == nil
 }
 
 // reconcileAndRefresh reconciles the pending rows, and adds what it has sent to the copy of the log.
@@ -307,7 +324,8 @@ func (t *tenant) applyComparison(ctx context.Context, comparison *readResult) er
 		return err
 	}
 
-	t.warnAboutTable(comparison)
+	t.warnAboutUndatedRows(comparison)
+	t.backlog.restart(comparison.hasBacklog)
 	if t.outcome.Hold != nil { // the expiry date of a held row may have passed
 		t.needsReconcile = true
 	}
@@ -330,19 +348,14 @@ func (t *tenant) applyComparison(ctx context.Context, comparison *readResult) er
 	return nil
 }
 
-// maxListingsWithoutWarning is the size of a table above which a dry run points out what positive
-// coverage costs.
-const maxListingsWithoutWarning = 1_000_000
-
-// warnAboutTable logs advice on the contents of the table.
-func (t *tenant) warnAboutTable(comparison *readResult) {
-	if comparison.hasBareFiles && comparison.hasUnnamedIdentifiers && !t.mixedFilesLogged {
-		t.mixedFilesLogged = true
-		t.log.Warn("some files have an identifier and others do not; add the identifier column, or an officer's revocation of one will not reach the other copies of its licence")
+// warnAboutUndatedRows logs once that a service has found rows without an expiry date. A single run prints
+// their number instead.
+func (t *tenant) warnAboutUndatedRows(comparison *readResult) {
+	if comparison.undatedCount == 0 || t.undatedRowsLogged || !t.connector.isService {
+		return
 	}
 
-	if t.cfg.DryRun && t.store.positiveSince.Load() != 0 && comparison.rowCount > maxListingsWithoutWarning {
-		t.log.Warn("with positive coverage, every node and mirror in the country stores 50 to 90 bytes for each licence; ask the province's operator whether a table of this size should have it",
-			"rows", comparison.rowCount)
-	}
+	t.undatedRowsLogged = true
+	t.log.Warn("some valid rows have no expiry date, so their files are valid only if they state one; if an empty value means permanent, make the query return 长期",
+		"rows", comparison.undatedCount)
 }

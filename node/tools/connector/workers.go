@@ -20,6 +20,7 @@ type workerPools struct {
 	firstLoads         workerPool // may be busy for days
 	largeLoads         workerPool // the first loads with more than maxShortJobRows rows
 	backlogs           workerPool // long logs and large changes of authorities that are already loaded
+	listers            workerPool // see Connector.sendListings
 	batches            workerPool // changes that are small, but may come from thousands of authorities at once
 
 	// A file server may hang. That must not affect the authorities that have no files.
@@ -33,6 +34,7 @@ func newWorkerPools() workerPools {
 		firstLoads:  make(workerPool, workersPerPool),
 		largeLoads:  make(workerPool, largeLoadWorkers),
 		backlogs:    make(workerPool, workersPerPool),
+		listers:     make(workerPool, largeLoadWorkers),
 		batches:     make(workerPool, workersPerPool),
 
 		filePolls:       make(workerPool, workersPerPool),
@@ -62,6 +64,11 @@ func dispatch[T any](c *Connector, pool workerPool, items []T, work func(*job, T
 		})
 	}
 
+	return c.notifyWhenDone(&jobs)
+}
+
+// notifyWhenDone returns a channel that is closed when the jobs have finished. Close waits for them.
+func (c *Connector) notifyWhenDone(jobs *sync.WaitGroup) <-chan struct{} {
 	done := make(chan struct{})
 	c.goroutines.Go(func() {
 		jobs.Wait()

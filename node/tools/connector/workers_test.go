@@ -36,7 +36,7 @@ func TestLongWorkMovesToItsOwnPool(t *testing.T) {
 		var got busyWorkers
 		<-dispatch(c, c.pools.polls, []*tenant{first}, func(j *job, tenant *tenant) {
 			for _, isLoading := range test.isLoading {
-				tenant.store.TypesChecked = !isLoading
+				tenant.store.HasSentHeartbeat = !isLoading
 				j.startLongWork(tenant)
 			}
 

@@ -26,6 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -71,6 +72,7 @@ func startWorld(t testing.TB, rate config.Rate, approvalAbove uint32) *world {
 	for i := range l.Anchors {
 		if len(l.Anchors[i].CredentialTypes) > 0 && l.Anchors[i].ID != "office-0" {
 			l.Anchors[i].StatusCoverage.Interval = 3600
+			l.Anchors[i].StatusCoverage.PositiveSince = l.Issued
 			l.Anchors[i].Formats = append(l.Anchors[i].Formats, pdf.Format)
 		}
 	}
@@ -233,7 +235,8 @@ func (o *office) runPass() (connector.PassOutcome, error) {
 	return c.RunPass(o.Context())
 }
 
-// assertPassSends runs one pass, which must send eventCount events and hold nothing.
+// assertPassSends runs one pass, which must send eventCount events and hold nothing. Listings
+// without a date do not count here or in the functions below.
 func (o *office) assertPassSends(eventCount int) connector.PassOutcome {
 	o.Helper()
 	return o.assertPass(eventCount, false)
@@ -248,13 +251,14 @@ func (o *office) assertPassHoldsAndSends(eventCount int) connector.PassOutcome {
 // assertPass runs one pass, like `hutong issuer sync --once`, and checks its outcome.
 func (o *office) assertPass(sent int, held bool) connector.PassOutcome {
 	o.Helper()
+	listingsBefore := o.countListings()
 	out, err := o.runPass()
 	if err != nil {
 		o.Fatalf("RunPass() = %v", err)
 	}
 
-	if out.Sent != sent {
-		o.Fatalf("RunPass() sent %d events, want %d; the hold is %+v", out.Sent, sent, out.Hold)
+	if got := out.Sent - (o.countListings() - listingsBefore); got != sent {
+		o.Fatalf("RunPass() sent %d events, want %d; the hold is %+v", got, sent, out.Hold)
 	}
 
 	if (out.Hold != nil) != held {
@@ -297,7 +301,8 @@ func (o *office) runPassesUntil(
 	return out
 }
 
-// assertStatuses checks what the node says about the licences from 0 on.
+// assertStatuses checks what the node says about the licences from 0 on. "-" stands for a licence
+// that is only listed.
 func (o *office) assertStatuses(statuses string) {
 	o.Helper()
 	for n, want := range strings.Fields(statuses) {
@@ -312,6 +317,10 @@ func (o *office) lookUpStatus(id string) string {
 		return o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{Province: province, Identifier: id})
 	}))
 	if len(out.Statuses) == 0 {
+		return "unlisted"
+	}
+
+	if out.Statuses[0].Status == statuslog.StatusValid && out.Statuses[0].Since == statuslog.MinEffectiveTime {
 		return "-"
 	}
 
@@ -343,9 +352,8 @@ func (o *office) fetchProfile() api.AuthorityProfile {
 	}))
 }
 
-// countEventsBySubject returns the number of the authority's events about each subject.
-func (o *office) countEventsBySubject() map[trust.Subject]int {
-	all := map[trust.Subject]int{}
+// forEachEvent calls visit with each of the authority's events.
+func (o *office) forEachEvent(visit func(*statuslog.Event)) {
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		page = must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityBatchPage, error) {
 			return o.node.AuthorityBatches(o.Context(), o.Token, page.Next)
@@ -353,10 +361,32 @@ func (o *office) countEventsBySubject() map[trust.Subject]int {
 
 		for _, b := range page.Batches {
 			for _, e := range must(b.Entries()) {
-				all[e.Subject]++
+				visit(&e.Event)
 			}
 		}
 	}
+}
+
+func isUndatedListing(e *statuslog.Event) bool { return statement.IsListing(e) && e.Expires.IsZero() }
+
+func (o *office) countListings() (count int) {
+	o.forEachEvent(func(e *statuslog.Event) {
+		if isUndatedListing(e) {
+			count++
+		}
+	})
+
+	return count
+}
+
+// countEventsBySubject returns the number of the authority's events about each subject, apart from listings.
+func (o *office) countEventsBySubject() map[trust.Subject]int {
+	all := map[trust.Subject]int{}
+	o.forEachEvent(func(e *statuslog.Event) {
+		if !isUndatedListing(e) {
+			all[e.Subject]++
+		}
+	})
 
 	return all
 }
@@ -368,3 +398,6 @@ func (o *office) stateAsOfficer(n int, status string) {
 		Events:    []api.Event{{Identifier: o.licenceID(n), Status: status}},
 	}))
 }
+
+// waitForNextSecond makes what follows later than the log's last event, whose time has whole seconds.
+func waitForNextSecond() { time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) }

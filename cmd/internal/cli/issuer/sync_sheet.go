@@ -97,8 +97,8 @@ func (s *authoritySheet) authorityRecord(a *connector.AuthorityOutcome) []string
 		}
 	}
 
-	if s.isDryRun && a.WithoutPositiveCoverage {
-		causes = append(causes, s.translate(phrase.New("no positive coverage")))
+	if a.Undated > 0 {
+		causes = append(causes, s.translate(phrase.New("valid rows without an expiry date: %d", a.Undated)))
 	}
 
 	return []string{
@@ -114,10 +114,9 @@ func (s *authoritySheet) authorityRecord(a *connector.AuthorityOutcome) []string
 }
 
 func (s *authoritySheet) strayRecord(stray connector.StrayCount) []string {
-	cause := phrase.New("no usable profile has this code; rows that are not valid: %d", stray.NotValid)
+	cause := phrase.New("no usable profile has this code; valid rows: %d", stray.Valid)
 	if stray.Authority == "" {
-		cause = phrase.New("the column authority is empty or not a credit code; rows that are not valid: %d",
-			stray.NotValid)
+		cause = phrase.New("the column authority is empty or not a credit code; valid rows: %d", stray.Valid)
 	}
 
 	state := s.translate(phrase.New("not connected"))
@@ -152,12 +151,6 @@ func describeHold(a *connector.AuthorityOutcome) phrase.Text {
 	case hold.WithoutRow > 0:
 		return phrase.New("no heartbeat; valid files or licences without a row, which become indeterminate when you confirm: %d",
 			hold.WithoutRow)
-	case hold.LacksTypes:
-		return phrase.New("no heartbeat; granted types without rows: %s; confirm if no other table has them",
-			strings.Join(a.AbsentTypes, " "))
-	case hold.Unnamed > 0:
-		return phrase.New("no heartbeat; rows that are not valid and name no licence: %d; correct them, or confirm if they have no electronic licence",
-			hold.Unnamed)
 	case hold.Rows == 0:
 		return phrase.New("no heartbeat; the table has no row of this authority; correct the query, or remove the profile if its licences are elsewhere")
 	case hold.Contained:

@@ -29,7 +29,7 @@ func sheetLines(t *testing.T, store *connector.StoreOutcome, isDryRun bool) []st
 
 func TestAuthorityLines(t *testing.T) {
 	type outcome = connector.AuthorityOutcome
-	uncovered := outcome{State: connector.StateUpToDate, WithoutPositiveCoverage: true}
+	undated := outcome{State: connector.StateUpToDate, Undated: 4}
 	held := outcome{State: connector.StateWaiting, Hold: &connector.Hold{Code: "3-00aa", TakenOver: true}}
 	const cause = `"another connector has taken over; remove the profile, or stop that connector and confirm"`
 	for _, test := range []struct {
@@ -43,8 +43,7 @@ func TestAuthorityLines(t *testing.T) {
 		{"failing", outcome{State: connector.StateFailing, Error: "refused"}, false, "not up to date,refused,,"},
 		{"held", held, false, "waiting for confirmation," + cause + ",3-00aa,"},
 		{"held in a dry run", held, true, "waiting for confirmation," + cause + ",,"},
-		{"without positive coverage", uncovered, false, "up to date,,,"},
-		{"without positive coverage in a dry run", uncovered, true, "up to date,no positive coverage,,"},
+		{"rows without a date", undated, false, "up to date,valid rows without an expiry date: 4,,"},
 	} {
 		a := test.outcome
 		a.Authority = foodBureau
@@ -61,11 +60,11 @@ func TestAuthorityLines(t *testing.T) {
 func TestStrayLines(t *testing.T) {
 	lines := sheetLines(t, &connector.StoreOutcome{
 		Authorities: []connector.AuthorityOutcome{{Authority: foodBureau}},
-		Strays:      []connector.StrayCount{{Rows: 5, NotValid: 1}, {Authority: marketBureau, Rows: 7, NotValid: 2}},
+		Strays:      []connector.StrayCount{{Rows: 5, Valid: 1}, {Authority: marketBureau, Rows: 7, Valid: 2}},
 	}, false)
 	for i, want := range []string{
-		",,5,,not connected,the column authority is empty or not a credit code; rows that are not valid: 1,,",
-		marketBureau + ",,7,,not connected,no usable profile has this code; rows that are not valid: 2,,",
+		",,5,,not connected,the column authority is empty or not a credit code; valid rows: 1,,",
+		marketBureau + ",,7,,not connected,no usable profile has this code; valid rows: 2,,",
 	} {
 		if got := lines[i+1]; got != want {
 			t.Errorf("line of stray %d = %q, want %q", i, got, want)
@@ -83,13 +82,11 @@ func TestDescribeHold(t *testing.T) {
 		{connector.Hold{Rows: 9, Replaces: true, WithoutRow: 5}, "then confirm; valid files or licences without a row"},
 		{connector.Hold{Rows: 9, AddsSource: true}, "sources with other names"},
 		{connector.Hold{Rows: 9, WithoutRow: 5}, "indeterminate when you confirm: 5"},
-		{connector.Hold{Rows: 9, LacksTypes: true}, "granted types without rows: A B;"},
-		{connector.Hold{Rows: 9, Unnamed: 6}, "name no licence: 6;"},
 		{connector.Hold{}, "no row of this authority"},
 		{connector.Hold{Rows: 9, ChangeCounts: counts, Contained: true}, "not affected; no longer valid: 1;"},
 		{connector.Hold{Rows: 9, ChangeCounts: counts}, "missing: 3; bad rows: 4"},
 	} {
-		a := &connector.AuthorityOutcome{Hold: &test.hold, AbsentTypes: []string{"A", "B"}}
+		a := &connector.AuthorityOutcome{Hold: &test.hold}
 		if got := i18n.EN.Sprintf("%s", describeHold(a)); !strings.Contains(got, test.want) {
 			t.Errorf("describeHold(%+v) = %q, want %q in it", test.hold, got, test.want)
 		}

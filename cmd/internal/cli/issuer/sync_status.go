@@ -52,6 +52,10 @@ func (f *syncFlags) serviceStatus(outcome connector.PassOutcome, passErr error) 
 	case outcome.Hold != nil:
 		return phrase.New("WAITING FOR CONFIRMATION: read the service's log, and if the change is intended, run `hutong issuer confirm --state %s %s`",
 			f.StateDir, outcome.Hold.Code)
+	case outcome.Stale:
+		return phrase.New("NOT UP TO DATE: the rows are older than the heartbeat interval; read the service's log")
+	case outcome.IsListing:
+		return phrase.New("listing licences; rows read: %d; statuses sent: %d", outcome.Rows, outcome.Sent)
 	case outcome.Reported > 0:
 		return phrase.New("rows that need manual review: %d, listed in %s",
 			outcome.Reported, filepath.Join(f.StateDir, connector.ReportFile))

@@ -76,7 +76,7 @@ func (f *syncFlags) finishStorePass(c *cobra.Command, outcome *connector.PassOut
 		return cli.ExitCodeError(cli.ExitCouldNotRun)
 	case store.Waiting > 0:
 		return cli.ExitCodeError(cli.ExitRefused)
-	case outcome.Reported > 0, store.StraysNotValid > 0:
+	case outcome.Reported > 0, store.ValidStrays > 0:
 		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 
@@ -99,8 +99,8 @@ func (f *syncFlags) printStoreOutcome(w i18n.Printer, outcome *connector.PassOut
 			store.UpToDate, store.Waiting, store.Failing)
 	}
 
-	w.Printf("rows that belong to no connected authority: %d, of which not valid: %d\n",
-		store.StrayRows, store.StraysNotValid)
+	w.Printf("rows that belong to no connected authority: %d, of which valid: %d\n",
+		store.StrayRows, store.ValidStrays)
 	if outcome.Reported > 0 {
 		w.Printf("rows that need manual review: %d, listed in %s\n",
 			outcome.Reported, filepath.Join(f.StateDir, reportPattern))
@@ -108,13 +108,11 @@ func (f *syncFlags) printStoreOutcome(w i18n.Printer, outcome *connector.PassOut
 
 	w.Printf("each authority is listed in %s\n", f.sheetPath())
 	printFailures(w, store)
-	if store.StraysNotValid > 0 {
-		w.Printf("Nothing is sent for a row that belongs to no connected authority, so its licence may still count as valid. Add the authority's profile, or correct the column authority.\n")
+	if store.ValidStrays > 0 {
+		w.Printf("Nothing is sent for a row that belongs to no connected authority, so the holder of its licence is turned away. Add the authority's profile, or correct the column authority.\n")
 	}
 
-	if f.DryRun {
-		warnAboutCoverage(w, store)
-	} else if store.Waiting > 0 {
+	if !f.DryRun && store.Waiting > 0 {
 		w.Printf("If the table or the export is wrong, repair it and do not confirm. To confirm a hold, read the authority's report, write yes in the column consent, run `hutong issuer confirm %s`, and then run this command again.\n",
 			f.sheetPath())
 	}
@@ -157,30 +155,11 @@ func printFailures(w i18n.Printer, store *connector.StoreOutcome) {
 	}
 }
 
-func warnAboutCoverage(w i18n.Printer, store *connector.StoreOutcome) {
-	var authorities []string
-	for _, a := range store.Authorities {
-		if a.WithoutPositiveCoverage {
-			authorities = append(authorities, strings.TrimSpace(a.Authority+" "+a.Name))
-		}
-	}
-
-	if len(authorities) == 0 {
-		return
-	}
-
-	w.Printf("warning: authorities without positive coverage: %d. A revoked licence of theirs stays valid if its row has neither a regular identifier nor the right code. The operator turns it on with `hutong province anchor change CODE --positive`.\n",
-		len(authorities))
-	for _, authority := range authorities {
-		w.Printf("  %s\n", authority)
-	}
-}
-
 // storeStatus returns the status line of a store's service whose last pass has succeeded.
 func (f *syncFlags) storeStatus(outcome *connector.PassOutcome) phrase.Text {
 	store := outcome.Store
-	counts := phrase.New("authorities up to date: %d; loading: %d; waiting: %d; failing: %d; rows of no connected authority: %d, not valid: %d; rows that need manual review: %d; see %s",
-		store.UpToDate, store.Loading, store.Waiting, store.Failing, store.StrayRows, store.StraysNotValid,
+	counts := phrase.New("authorities up to date: %d; loading: %d; waiting: %d; failing: %d; rows of no connected authority: %d, valid: %d; rows that need manual review: %d; see %s",
+		store.UpToDate, store.Loading, store.Waiting, store.Failing, store.StrayRows, store.ValidStrays,
 		outcome.Reported, f.sheetPath())
 	switch {
 	case len(store.Authorities) == 0:

@@ -41,10 +41,9 @@ func TestStoreRefusesOtherCredentials(t *testing.T) {
 func TestResultOfStorePass(t *testing.T) {
 	type counts = connector.StoreCounts
 	failing := connector.AuthorityOutcome{Name: "a.profile", State: connector.StateFailing, Error: "refused"}
-	uncovered := connector.AuthorityOutcome{Authority: marketBureau, WithoutPositiveCoverage: true}
 
 	// Each of these appears only in the tests that name it.
-	remarks := []string{"manual review", "Nothing is sent", "To confirm", "positive coverage", "refused", foodBureau}
+	remarks := []string{"manual review", "Nothing is sent", "To confirm", "refused", foodBureau}
 	for _, test := range []struct {
 		name        string
 		counts      counts
@@ -56,10 +55,10 @@ func TestResultOfStorePass(t *testing.T) {
 	}{
 		{name: "all in order"},
 		{name: "all in order in a dry run", isDryRun: true},
-		{name: "valid strays", counts: counts{StrayRows: 3}},
+		{name: "revoked strays", counts: counts{StrayRows: 3}},
 		{
-			name:        "a revoked stray",
-			counts:      counts{StraysNotValid: 1},
+			name:        "a valid stray",
+			counts:      counts{ValidStrays: 1},
 			wantCode:    2,
 			wantRemarks: []string{"Nothing is sent"},
 		},
@@ -78,13 +77,6 @@ func TestResultOfStorePass(t *testing.T) {
 			authority:   failing,
 			wantCode:    3,
 			wantRemarks: []string{"To confirm", "refused"},
-		},
-		{name: "no positive coverage", authority: uncovered},
-		{
-			name:        "no positive coverage in a dry run",
-			authority:   uncovered,
-			isDryRun:    true,
-			wantRemarks: []string{"positive coverage"},
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -48,10 +48,14 @@ func (v *View) affirmationEvent(r *Row, now trust.Time) (*statuslog.Event, Probl
 		return reduceToLink(event, a.affirmations, a.logState), ProblemInDoubt
 	}
 
-	if v.isShortenedByPerson(a.revision, a.logState.Entry, now) {
+	switch {
+	case v.isShortenedByPerson(a.revision, a.logState.Entry, now):
 		a.keepLoggedExpiry(event)
 		problem = expiryConflict(r, a.logState, now)
-	} else if r.IsExpiryUnknown() {
+	case r.isRestoredExtension(a.logState, now):
+		a.keepLoggedExpiry(event)
+		problem = ProblemOlder
+	case r.IsExpiryUnknown():
 		a.keepLoggedExpiry(event)
 	}
 

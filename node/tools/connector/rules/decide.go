@@ -83,6 +83,10 @@ func (v *View) effectOf(r *Row, h history, e *statuslog.Event, now trust.Time) E
 	switch {
 	case r.IsMissing, h.isBlockedByLowerVersion:
 		return Effect{}
+	case r.mustBeStopped(): // no limit counts the mark, unless it replaces a status
+		return Effect{LiftsStatus: e != nil && mark == nil && h.foldState().Status != statuslog.StatusValid}
+	case h.hasStopMark() && e != nil && e.Status == statuslog.StatusValid:
+		return Effect{} // the mark ends by an officer's act
 	case e == nil:
 		return v.effectOfExpiry(r, now)
 	case mark != nil:

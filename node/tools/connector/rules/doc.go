@@ -12,6 +12,7 @@
 //   - A row lifts a suspension only if it became valid after the suspension (see
 //     replacementProblem).
 //   - A final status, such as revoked, is never lifted.
-//   - A missing expiry date never means permanent.
+//   - A missing expiry date never means permanent, and an outdated date extends nothing.
+//   - An officer's status under one name of a licence stops its other name (see View.Stops).
 //   - What another source of the authority has stated is protected like a person's statement.
 package rules

@@ -8,10 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// expiryLeadTime is how long before a licence expires the connector writes its expiry to the log.
-// Writing every expiry at once would cost an event for every licence, although most licences
-// otherwise need none. It exceeds the longest heartbeat interval, so that no licence expires unnoticed
-// between two exports. Under positive coverage, every date is written at once.
+// expiryLeadTime is how long before its date an expiry is due: it must then be in the log before the
+// next heartbeat, and a conflict about it is reported. It exceeds the longest heartbeat interval, so
+// that no licence expires unnoticed between two exports.
 const expiryLeadTime trust.Time = 32 * 24 * 3600
 
 func isExpiryDue(expiry, now trust.Time) bool {
@@ -41,6 +40,11 @@ func (r *Row) IsExpiryUnknown() bool {
 	return r.ExpiresAt.IsZero() && !isKnownPermanent
 }
 
+// IsUndatedLicence reports whether r is about a valid licence, and has an empty cell for its expiry date.
+func (r *Row) IsUndatedLicence() bool {
+	return r.isLicence() && !r.IsLicenceKey() && r.isKnownValid() && r.StatedExpiry().IsZero() && !r.HasBadExpires
+}
+
 // hasExpiry reports whether r states an expiry date that can be trusted.
 func (r *Row) hasExpiry() bool { return !r.ExpiresAt.IsZero() && !r.Flaw.LeavesStatusUnknown() }
 
@@ -54,10 +58,43 @@ func (r *Row) StatedExpiry() trust.Time {
 	return r.ExpiresAt
 }
 
-// isRenewal reports whether the table has shown expiry, which a person has stated, and r now has a
-// different date. As with a person's suspension, a table that has not shown the expiry may not know
-// of it, and the row's date may have changed for another reason, such as a corrected time zone.
-func (v *View) isRenewal(r *Row, expiry, now trust.Time) bool {
+// hasOutdatedExpiry reports whether the table has shown a different date that is newer than that of r.
+func (r *Row) hasOutdatedExpiry() bool { return r.ExpiryChangedAt < r.ExpiryHighWaterMark }
+
+// isRestoredExtension reports whether r would extend the date in the log by an outdated one, as after
+// a restore of the database.
+func (r *Row) isRestoredExtension(logState statuslog.State, now trust.Time) bool {
+	if !r.hasOutdatedExpiry() || logState.Expires.IsZero() {
+		return false
+	}
+
+	return r.StatedExpiry() > logState.Expires && !hasExpired(r.ExpiresAt, now)
+}
+
+// InheritFromLog protects the table's date in the log from r, a row that this state directory does not
+// remember. The licence's row may have been archived, or the directory lost. Only the time at which the
+// log recorded that date can show that a later date in r is newer.
+func (v *View) InheritFromLog(r *Row) {
+	if r.IsUnnamed() || !v.HasEvents() {
+		return
+	}
+
+	kind := r.Key.Kind()
+	if r.isFile() {
+		kind = statuslog.KindAffirmation
+	}
+
+	e := new(v.historyOf(kind, r.AllSubjects()...)).lastExpiryEntry()
+	if isFromConnector(e) && !e.Expires.IsZero() && r.StatedExpiry() != e.Expires {
+		r.ExpiryHighWaterMark = int64(e.Recorded) * 1e6
+	}
+}
+
+// isRenewal reports whether the table has shown the expiry date that a person has stated in e, and r
+// has had a different date only since then. As with a person's suspension, a table that has not shown the
+// date may not know of it, and the row's date may have changed for another reason, such as a corrected
+// time zone.
+func (v *View) isRenewal(r *Row, e *statuslog.Entry, now trust.Time) bool {
 	prevExpiry, edited := v.previousExpiry(r)
 	if !edited || !r.hasExpiry() {
 		return false
@@ -68,30 +105,11 @@ func (v *View) isRenewal(r *Row, expiry, now trust.Time) bool {
 		return false
 	}
 
-	return prevExpiry <= expiry || hasExpired(prevExpiry, now)
-}
-
-// StatesExpiryByPerson reports whether e, as it is in the log, is a statement of an expiry date that does
-// not come from the connector of sourceName.
-func StatesExpiryByPerson(e statuslog.Entry, sourceName string) bool {
-	e.SourceStatusCode = StatusCodeForHistory(e.SourceStatusCode, sourceName)
-	return isByPerson(&e) && e.LimitsValidity()
-}
-
-// WithdrawRenewal returns the reconciled row that makes the date of the pending row r look unchanged, so that
-// it no longer counts as a renewal. It returns nil unless r renews its licence beyond the date that
-// expiries has for one of its subjects.
-func (v *View) WithdrawRenewal(r *Row, expiries map[trust.Subject]trust.Time, now trust.Time) *Row {
-	for _, subject := range r.AllSubjects() {
-		expiry, isStated := expiries[subject]
-		if isStated && r.ExpiresAt > expiry && v.isRenewal(r, expiry, now) {
-			reconciled := *v.Reconciled(r.Key)
-			reconciled.ExpiresAt = r.ExpiresAt
-			return &reconciled
-		}
+	if trust.Time(r.ExpiryChangedAt/1e6) <= e.Recorded { // the person may have known of the row's date
+		return false
 	}
 
-	return nil
+	return prevExpiry <= e.Expires || hasExpired(prevExpiry, now)
 }
 
 // lastExpiryEntry returns the event that states the expiry of a licence or a file in the log, or
@@ -111,7 +129,7 @@ func (v *View) isShortenedByPerson(r *Row, expiryEntry *statuslog.Entry, now tru
 		return false
 	}
 
-	return !v.isRenewal(r, expiryEntry.Expires, now)
+	return !v.isRenewal(r, expiryEntry, now)
 }
 
 // supplementaryEvent returns the event that a valid row needs in addition to its status, or nil:
@@ -140,21 +158,19 @@ func (v *View) supplementaryEvent(
 		return nil, problem // see statusCarriesExpiry
 	case !r.saysValid() && h.entries != nil:
 		return nil, problem
-	case v.listsLicences() && needsListing(r, h, problem):
+	case needsListing(r, h, problem):
 		return v.listingEvent(r, h, now), problem
-	case h.entries == nil && r.needsNoEventYet(now): // most rows
-		return nil, problem
 	case !r.saysValid(), !r.hasTakenEffect(now), problem.LeavesStatusUnknown():
 		return firstEvent(r, h, now), problem // the row's date does not apply
 	}
 
 	event, expiryProblem := v.decideExpiry(r, h, now)
-	return event, cmp.Or(problem, expiryProblem)
-}
+	if event == nil && h.isMarkedUnlisted() && h.freeSlots() > 1 {
+		// With that mark, the licence would stay valid if its row disappeared.
+		event = newValidEvent(r, h, statuslog.MinEffectiveTime)
+	}
 
-// needsNoEventYet reports whether the licence of r needs neither a firstEvent nor its date yet.
-func (r *Row) needsNoEventYet(now trust.Time) bool {
-	return r.Version <= 1 && !r.HasLinkedFile && !isExpiryDue(r.ExpiresAt, now)
+	return event, cmp.Or(problem, expiryProblem)
 }
 
 // decideExpiry returns the event that gives a licence the date of its valid row, or else the licence's
@@ -167,6 +183,8 @@ func (v *View) decideExpiry(r *Row, h history, now trust.Time) (*statuslog.Event
 		return nil, 0 // a valid event would lift the status
 	case v.isShortenedByPerson(r, expiryEntry, now):
 		return nil, expiryConflict(r, logState, now)
+	case r.isRestoredExtension(logState, now):
+		return nil, ProblemOlder
 	case r.IsMissing && isByPerson(expiryEntry) && expiryEntry.Recorded > r.ExpiresAt:
 		return nil, 0 // the row may have been deleted before the person's renewal
 	case r.IsExpiryUnknown() && isExpiryDue(logState.Expires, now):
@@ -233,7 +251,7 @@ func (h *history) voidExpiries() (expiries []*statuslog.Entry) {
 func (v *View) hasVoidExpiryByPerson(r *Row, h history, now trust.Time) bool {
 	mustStay := func(e *statuslog.Entry) bool {
 		isEarlier := r.ExpiresAt.IsZero() || r.ExpiresAt > e.Expires
-		return isByPerson(e) && isEarlier && !v.isRenewal(r, e.Expires, now)
+		return isByPerson(e) && isEarlier && !v.isRenewal(r, e, now)
 	}
 
 	return slices.ContainsFunc(h.voidExpiries(), mustStay)
@@ -266,7 +284,7 @@ func expiryConflict(r *Row, logState statuslog.State, now trust.Time) Problem {
 }
 
 // expiryEvent returns the event that gives a valid licence the expiry date of its row, or nil if none
-// is due or allowed. The event also settles voidExpiry, which may be nil.
+// is needed or allowed. The event also settles voidExpiry, which may be nil.
 func (v *View) expiryEvent(
 	r *Row,
 	h history,
@@ -299,16 +317,9 @@ func (v *View) expiryEvent(
 	}
 
 	e.Expires = max(expiresAt, e.Effective+1)
-	switch {
-	case voidExpiry != nil:
-		return e
-	case e.Expires == logState.StatedExpiry():
+	if voidExpiry == nil && e.Expires == logState.StatedExpiry() {
 		return nil
-	case isExpiryByPerson(expiryEntry) && r.ExpiresAt > expiryEntry.Expires:
-		return e // a later pass could not tell that the row was renewed
-	case v.listsLicences(), isExpiryDue(r.ExpiresAt, now), isExpiryDue(logState.Expires, now):
-		return e
 	}
 
-	return nil // see expiryLeadTime
+	return e
 }

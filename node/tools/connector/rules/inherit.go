@@ -16,9 +16,12 @@ import (
 // licence invalid at once, but making it valid has to wait for the next comparison of the whole
 // table.
 func (r *Row) PrepareIncremental(prev *Row) bool {
-	switch {
-	case prev == nil || prev.IsMissing:
+	if prev == nil || prev.IsMissing {
 		return true
+	}
+
+	r.IsStopped = r.IsStopped || prev.IsStopped // the read may have missed the row of the other name
+	switch {
 	case r.IsUnnamed(): // SpellingChecksum counts such rows, and only a comparison can show a decrease
 		return r.SpellingChecksum > prev.SpellingChecksum
 	case r.ImpliedByHigherVersion: // as in dropOverruledRows, a lower version keeps its own final status
@@ -71,6 +74,10 @@ func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed boo
 		return r, true
 	case r.IsMissing:
 		return prev.asMissing(reconciled, pass), !prev.IsMissing
+	}
+
+	r.inheritExpiryTimes(prev, reconciled)
+	switch {
 	case r.Flaw == ProblemTwice, r.Flaw == ProblemMalformed, r.Status == prev.Status:
 		r.keepStatusOf(prev)
 	default:
@@ -85,6 +92,25 @@ func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed boo
 	r.FirstSeenPass = prev.FirstSeenPass
 	r.WasProposed = prev.WasProposed
 	return r, !r.hasSameDetails(prev) || !r.hasSameIdentifiers(prev)
+}
+
+// inheritExpiryTimes sets the bookkeeping that tells a renewal from a restored backup. reconciled may be
+// nil. A date that was only held does not count, so that a backup still repairs a faulty UPDATE.
+func (r *Row) inheritExpiryTimes(prev, reconciled *Row) {
+	r.ExpiryHighWaterMark = prev.ExpiryHighWaterMark
+	if r.StatedExpiry() != prev.StatedExpiry() {
+		if reconciled != nil {
+			r.ExpiryHighWaterMark = max(r.ExpiryHighWaterMark, reconciled.ExpiryChangedAt)
+		}
+
+		return
+	}
+
+	// An unrelated edit does not make the date newer, but it confirms a date that looked restored.
+	isConfirmed := prev.hasOutdatedExpiry() && !r.hasOutdatedExpiry()
+	if !isConfirmed {
+		r.ExpiryChangedAt = prev.ExpiryChangedAt
+	}
 }
 
 // asMissing returns what the connector stores once r has left the table. reconciled may be nil.
@@ -122,6 +148,7 @@ func (r *Row) keepStatusOf(prev *Row) {
 	r.Status = prev.Status
 	r.IsUndated = prev.IsUndated
 	r.FollowsAdverse = prev.FollowsAdverse
+	r.PreviousStatus = prev.PreviousStatus
 	r.LastAgreedBatch = prev.LastAgreedBatch
 }
 
@@ -142,6 +169,10 @@ func (r *Row) followStatusOf(prev, reconciled *Row) {
 	r.FollowsAdverse = reconciled != nil && reconciled.showsAdverseStatus()
 	if prev.HasBadExpires { // the adverse status has ended at an unknown time, perhaps before an officer's
 		r.FollowsAdverse = false
+	}
+
+	if r.FollowsAdverse {
+		r.PreviousStatus = reconciled.Status
 	}
 
 	// The same time may be seen again if a status word gets mapped, or if r is from a comparison that
@@ -214,7 +245,9 @@ func (r *Row) expiresBefore(other *Row) bool {
 func (r *Row) hasSameDetails(other *Row) bool {
 	return r.EffectiveAt == other.EffectiveAt &&
 		r.ExpiresAt == other.ExpiresAt &&
+		r.ExpiryChangedAt == other.ExpiryChangedAt &&
 		r.IsPermanent == other.IsPermanent &&
+		r.IsStopped == other.IsStopped &&
 		r.Reason == other.Reason &&
 		r.HasBadReason == other.HasBadReason &&
 		r.HasBadEffective == other.HasBadEffective &&

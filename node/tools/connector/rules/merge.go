@@ -24,6 +24,7 @@ func MergeRows(group []Row) Row {
 			cmp.Compare(a.Reason, b.Reason),
 			compareSubjects(a.LicenceSubjects, b.LicenceSubjects),
 			cmp.Compare(a.Flaw, b.Flaw),
+			cmp.Compare(a.ExpiryChangedAt, b.ExpiryChangedAt),
 		)
 	})
 
@@ -37,6 +38,7 @@ func MergeRows(group []Row) Row {
 		merged.HasBadExpires = merged.HasBadExpires || group[i].HasBadExpires
 		merged.HasBadFileExpires = merged.HasBadFileExpires || group[i].HasBadFileExpires
 		merged.HasBadReason = merged.HasBadReason || group[i].HasBadReason
+		merged.IsStopped = merged.IsStopped || group[i].IsStopped
 		merged.IsPermanent = merged.IsPermanent || group[i].IsPermanent
 		if compareSubjects(group[i].EarlierRangeSubjects, merged.EarlierRangeSubjects) > 0 {
 			merged.EarlierRangeSubjects = group[i].EarlierRangeSubjects
@@ -129,6 +131,7 @@ func (r *Row) mergeFileTerms(group []Row) {
 	r.AffirmsFile = true
 	r.EarlierRangeSubjects = affirmingRow.EarlierRangeSubjects
 	r.ExpiresAt = affirmingRow.ExpiresAt
+	r.ExpiryChangedAt = affirmingRow.ExpiryChangedAt // the end of a later revision's restriction is not a restore
 	r.IsPermanent = affirmingRow.IsPermanent && !affirmingRow.IsExpiryUnknown()
 	r.Flaw = max(r.Flaw, affirmingRow.Flaw)
 	r.LicenceSubjects = affirmingRow.LicenceSubjects

@@ -109,7 +109,7 @@ func formatDay(t trust.Time) string {
 
 func parseSituation(facts string) *situation {
 	s := &situation{reconciled: map[RowKey]*Row{}, pending: map[RowKey]*Row{}}
-	s.view = &View{Reader: s, SubjectKeys: []*statuslog.SubjectKey{oldKey}}
+	s.view = &View{Reader: s, SubjectKeys: []*statuslog.SubjectKey{oldKey}, PositiveSince: dayOne}
 	for line := range strings.Lines(strings.TrimSpace(facts)) {
 		words := strings.Fields(line)
 		s.addFact(words[0], words[1:])
@@ -144,6 +144,10 @@ func (s *situation) addFact(keyword string, words []string) {
 
 func (s *situation) storeRow(r Row, isHeld bool) {
 	stored, _ := r.InheritFrom(s.storedRow(r.Key), s.reconciled[r.Key], earlierPass)
+	if s.storedRow(r.Key) == nil {
+		s.view.InheritFromLog(&stored)
+	}
+
 	stored.WasProposed = r.WasProposed
 	stored.LastAgreedBatch = uint64(len(s.memoryLog))
 	if isHeld {
@@ -250,6 +254,7 @@ func (s *situation) parseRow(words []string) Row {
 		}
 	}
 
+	r.ExpiryChangedAt = r.StatusChangedAt
 	isInForce := r.Status == statuslog.StatusValid && r.EffectiveAt <= today
 	if !isInForce && !r.ImpliedByHigherVersion {
 		r.VersionSubjects = nil
@@ -299,6 +304,8 @@ func setRowFlag(r *Row, flag string) {
 		r.HasLinkedFile = true
 	case "paper":
 		r.HasEmptyName = true
+	case "stopped":
+		r.IsStopped = true
 	case "proposed":
 		r.WasProposed = true
 	case "as-earlier-revision":

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -62,16 +61,14 @@ func (v *View) needsRow(h history, logState statuslog.State, now trust.Time) boo
 	}
 
 	switch {
-	case statement.IsLicenceKey(&e.Subject), isMarkedUnlisted(e):
+	case statement.IsLicenceKey(&e.Subject), isMarkedUnlisted(e), h.isMarkedUnlisted():
 		return false
 	case isFromConnector(e):
 		return true
 	case slices.ContainsFunc(h.entries, isStatedByOtherSource):
 		return false
 	case e.Kind == statuslog.KindCredential:
-		// Without positive coverage, the licence would be valid without any event. Before that
-		// coverage starts, another source may still list the licence.
-		return list.Coverage{PositiveSince: v.PositiveSince}.IsPositiveAt(now)
+		return v.hasCoverageStarted(now) // until then, another source may still list the licence
 	}
 
 	// A link to an identifier makes the file follow the row of that identifier.
@@ -109,9 +106,25 @@ func isMarkedUnlisted(e *statuslog.Entry) bool {
 	return e != nil && e.Kind == statuslog.KindAffirmation && e.SourceStatusCode == statement.UnlistedStatusCode
 }
 
+// isMarkedUnlisted reports whether an officer has listed the licence as one that is in no table, and no
+// connector has had a row for it since. The mark outlasts an officer's other events.
+func (h *history) isMarkedUnlisted() bool {
+	for _, e := range slices.Backward(h.entries) {
+		switch {
+		case e.Void, e.Kind != statuslog.KindCredential:
+		case statement.IsFromConnector(e.SourceStatusCode):
+			return false
+		case e.SourceStatusCode == statement.UnlistedStatusCode:
+			return true
+		}
+	}
+
+	return false
+}
+
 // isReleased reports whether r, a missing row with the history h, is no longer this source's concern.
 func (v *View) isReleased(r *Row, h history, now trust.Time) bool {
-	if h.hasMovedToOtherSource() {
+	if h.hasMovedToOtherSource() || h.isMarkedUnlisted() {
 		return true
 	}
 

@@ -116,6 +116,10 @@ func (s *situation) run(t *testing.T) map[string]string {
 		results["change"] = "details"
 	}
 
+	if prev == nil || prev.IsOrphan {
+		s.view.InheritFromLog(&r)
+	}
+
 	s.view.KeepUntilLoggedExpiry(&r, today)
 	results["orphan"] = formatBool(s.view.WouldLeaveOrphan(&r, today))
 	s.decide(&r, results)
@@ -134,6 +138,9 @@ func (s *situation) decide(r *Row, results map[string]string) {
 	results["paper"] = formatBool(r.HasEmptyName)
 	results["relink"] = formatBool(s.view.RelinkIdentifier(r) != "")
 	results["undone"] = formatBool(s.view.IsSupersessionUndone(r, new(s.newRow("v2"))))
+	results["stops-other"] = formatBool(s.view.Stops(r))
+	results["waits"] = formatBool(s.view.MayWait(r, &d, today))
+	results["restricts"] = effectiveTimePattern.ReplaceAllString(formatEvents(s.view.Restrictions(r, &d, today)), "")
 	results["mark"] = "none"
 	if mark := d.NewHoldMark(r, today); mark != nil {
 		results["mark"] = "from=" + formatDay(mark.Effective)

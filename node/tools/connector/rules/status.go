@@ -22,13 +22,20 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 		return nil, 0
 	}
 
-	if r.IsLicenceKey() && !r.isKnownValid() {
-		return nil, 0 // adverse statuses are written against the files only
-	}
-
 	logState := h.foldState()
-	if h.isBlockedByLowerVersion && r.isLicence() && r.saysValid() {
-		return heldVersionEvent(r, h, logState, now), ProblemByPerson
+	switch {
+	case h.isBlockedByLowerVersion && r.isLicence() && r.saysValid():
+		if !isMarked {
+			return nil, ProblemByPerson // the licence stays in doubt or unlisted
+		}
+
+		return newStopMark(r, h, logState, now), ProblemByPerson // no confirmation would release the row
+	case r.mustBeStopped() && !logState.IsFinal:
+		return stopEvent(r, h, logState, now), ProblemByPerson
+	case r.IsLicenceKey() && h.hasStopMark():
+		return newKeyRelease(r, h, logState, now)
+	case r.IsLicenceKey() && !r.isKnownValid():
+		return nil, 0 // the table's adverse statuses are written against the files only
 	}
 
 	desired := r.desiredRow()
@@ -47,6 +54,7 @@ func (v *View) decideEvent(r *Row, h history, now trust.Time) (*statuslog.Event,
 
 	if !v.statusCarriesExpiry(r, h, logState, now) {
 		desired.ExpiresAt = 0
+		desired.IsPermanent = false
 	}
 
 	desired.SourceStatus = connectorStatusCode(desired.SourceStatus)
@@ -132,6 +140,8 @@ func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, 
 		return status.IsFinal()
 	case v.isShortenedByPerson(r, h.attributedEntry(logState.ExpiryEntry), now), v.hasVoidExpiryByPerson(r, h, now):
 		return false // the person's earlier date stays
+	case r.IsExpiryUnknown(), r.IsLicenceKey(), r.isRestoredExtension(logState, now):
+		return false
 	case hasExpired(r.ExpiresAt, now) && hasExpired(logState.Expires, now):
 		return false // an event cannot expire before it takes effect, so it would revive the licence for a second
 	case h.holdMark() != nil && !logState.Expires.IsZero():
@@ -139,7 +149,7 @@ func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, 
 		return r.ExpiresAt != logState.Expires
 	}
 
-	return isExpiryDue(r.ExpiresAt, now)
+	return r.StatedExpiry() != logState.StatedExpiry() || isExpiryDue(r.ExpiresAt, now)
 }
 
 // replacementProblem decides whether r may replace e, the adverse event in force, by another status
@@ -148,7 +158,7 @@ func (v *View) statusCarriesExpiry(r *Row, h history, logState statuslog.State, 
 // The danger is a database that was restored from a backup, and so says "valid" about licences that
 // were suspended since. The row must therefore have changed later than every earlier status that
 // the connector has seen for it, and later than e took effect. If a person stated e, the table may
-// simply not know of it: the table must then have shown an adverse status itself, and have left it
+// simply not know of it: the table must then have shown that same status itself, and have left it
 // after e was recorded.
 func replacementProblem(r *Row, e *statuslog.Entry, now trust.Time) Problem {
 	switch {
@@ -180,10 +190,10 @@ func replacementProblem(r *Row, e *statuslog.Entry, now trust.Time) Problem {
 	return 0
 }
 
-// hasShownAndEnded reports whether the table has shown an adverse status, and ended it after the log
+// hasShownAndEnded reports whether the table has shown the status of e, and ended it after the log
 // recorded e.
 func (r *Row) hasShownAndEnded(e *statuslog.Entry) bool {
-	return r.FollowsAdverse && r.changedAt() > e.Recorded
+	return r.PreviousStatus == e.Status && r.changedAt() > e.Recorded
 }
 
 // isProvablyLaterThan reports whether the row's own times show that its status follows e.
@@ -196,7 +206,7 @@ func (r *Row) isProvablyLaterThan(e *statuslog.Entry) bool {
 // its absence, and not because of its status. The source has no time for such a defect, so the
 // event ends when the defect does, without a comparison of times.
 func isCausedByRowDefect(e *statuslog.Entry) bool {
-	return isCausedBy(e, ProblemMissing, ProblemTwice, ProblemMalformed, ProblemByPerson) // see heldVersionEvent
+	return isCausedBy(e, ProblemMissing, ProblemTwice, ProblemMalformed, ProblemByPerson) // see newStopMark
 }
 
 // mayBeCausedByExport reports whether a garbled export may have caused e. Neither the fault nor its
@@ -222,8 +232,8 @@ func isCausedBy(e *statuslog.Entry, problems ...Problem) bool {
 // validity.
 func newStatusEvent(r *Row, h history, logState statuslog.State, now trust.Time) (*statuslog.Event, Problem) {
 	e := r.ToEvent(h.subject, effectiveTime(r, logState, now))
-	if e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && !r.ExpiresAt.IsZero() {
-		e.Expires = max(r.ExpiresAt, e.Effective+1) // an event cannot expire before it takes effect
+	if e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && !r.StatedExpiry().IsZero() {
+		e.Expires = max(r.StatedExpiry(), e.Effective+1) // an event cannot expire before it takes effect
 	}
 
 	switch freeSlots := h.freeSlots(); {
@@ -251,7 +261,7 @@ func effectiveTime(r *Row, logState statuslog.State, now trust.Time) trust.Time 
 		minEffective = logState.Since
 	}
 
-	if r.saysValid() && !r.ExpiresAt.IsZero() && logState.ExpiryEntry != nil {
+	if r.saysValid() && !r.StatedExpiry().IsZero() && logState.ExpiryEntry != nil {
 		minEffective = max(minEffective, logState.ExpiryEntry.Effective) // or the old expiry date would prevail
 	}
 

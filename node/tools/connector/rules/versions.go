@@ -49,22 +49,6 @@ func (v *View) isBlockedByLowerVersion(r *Row, h history) bool {
 	return false
 }
 
-// heldVersionEvent returns the event for a valid row that a lower version blocks, or nil. The row's
-// expiry date cannot be logged, because a valid event would end the doubt. But the doubt also ends
-// with the lower version's penalty, and the new version would then be valid without its date. So once
-// the date is due, the status "other" keeps that version indeterminate until the row can be sent. It
-// also replaces a hold mark, because no confirmation would release the row.
-func heldVersionEvent(r *Row, h history, logState statuslog.State, now trust.Time) *statuslog.Event {
-	needsStatus := logState.Entry == nil && isExpiryDue(r.ExpiresAt, now)
-	if !needsStatus && h.holdMark() == nil {
-		return nil
-	}
-
-	code := connectorStatusCode(ProblemByPerson.String())
-	e, _ := newStatusEvent(&Row{Key: r.Key, Status: statuslog.StatusOther, SourceStatus: code}, h, logState, now)
-	return e
-}
-
 // IsReinstatingCorrection reports whether e is a person's correction that may put a licence back in
 // force.
 func IsReinstatingCorrection(e *statuslog.Entry) bool {
@@ -124,8 +108,8 @@ func mayBeListed(r *Row, logState statuslog.State) bool {
 	return r.Version <= 1 || logState.Entry != nil
 }
 
-// needsListing reports whether positive coverage calls for a listing of the licence of r. problem is
-// the result of decideEvent.
+// needsListing reports whether the licence of r has yet to be listed. problem is the result of
+// decideEvent.
 func needsListing(r *Row, h history, problem Problem) bool {
 	if !r.saysValid() || r.IsMissing || problem.LeavesStatusUnknown() {
 		return false
@@ -138,6 +122,13 @@ func needsListing(r *Row, h history, problem Problem) bool {
 // listingEvent returns the listing of a valid row, with its expiry date if that is known. See
 // statement.IsListing.
 func (v *View) listingEvent(r *Row, h history, now trust.Time) *statuslog.Event {
+	// A listing is too early to settle a void expiry date, but an event that does so lists the licence too.
+	if h.voidExpiries() != nil && r.hasTakenEffect(now) {
+		if e, _ := v.decideExpiry(r, h, now); e != nil && !e.Expires.IsZero() {
+			return e
+		}
+	}
+
 	e := newValidEvent(r, h, statuslog.MinEffectiveTime)
 	if !r.IsExpiryUnknown() && !v.hasVoidExpiryByPerson(r, h, now) {
 		e.Expires = r.StatedExpiry()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/restate"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -33,8 +34,11 @@ type View struct {
 	HasSecondOfficer bool                    // the province requires a second officer
 }
 
-// listsLicences reports whether the authority has positive coverage, now or from a later time.
-func (v *View) listsLicences() bool { return !v.PositiveSince.IsZero() }
+// hasCoverageStarted reports whether a licence passes only if it is listed. That holds from an
+// authority's enrolment, unless its anchors have a later start.
+func (v *View) hasCoverageStarted(now trust.Time) bool {
+	return list.Coverage{PositiveSince: v.PositiveSince}.IsPositiveAt(now)
+}
 
 // A history is the authority's events about one licence, under all its subjects.
 type history struct {
@@ -139,8 +143,8 @@ func (h *history) freeSlots() int {
 // attributedEntry returns e, which is an event in force or nil, attributed to the author who is
 // responsible for it. A person's backdated event can leave an older event in force, or put it back in
 // force, and the table must not undo the person's decision by undoing that event. So if a later event
-// takes responsibility for e, the result is a copy with that event's source status code and recorded
-// time, and the later of the two expiry dates.
+// takes responsibility for e, the result is a copy with that event's status, source status code and
+// recorded time, and the later of the two expiry dates.
 func (h *history) attributedEntry(e *statuslog.Entry) *statuslog.Entry {
 	if e == nil {
 		return nil
@@ -155,6 +159,7 @@ func (h *history) attributedEntry(e *statuslog.Entry) *statuslog.Entry {
 		}
 
 		if takesResponsibility(&entry, e) {
+			attributed.Status = entry.Status
 			attributed.SourceStatusCode = entry.SourceStatusCode
 			attributed.Recorded = entry.Recorded
 			attributed.Expires = max(e.Expires, entry.Expires)

@@ -34,7 +34,7 @@ func TestPostgresGetsSingleStatements(t *testing.T) {
 	listener.Close()
 
 	got := <-received
-	want := []string{"BEGIN", "DateStyle", "row_security", "FROM licences", "ROLLBACK"}
+	want := []string{"BEGIN", "DateStyle", "row_security", "pg_is_in_recovery", "FROM licences", "ROLLBACK"}
 	if len(got) != len(want) {
 		t.Fatalf("Read() = %v after the queries %q, want one for each of %q", err, got, want)
 	}

@@ -11,6 +11,8 @@ import (
 
 // A queryResult is the unparsed result of one statement.
 type queryResult struct {
+	replay replayState
+
 	isFullRead  bool // the statement has an additional last column, with the row count
 	columns     []resultColumn
 	columnOrder []Column

@@ -70,7 +70,7 @@ func TestUnwritableSpoolFailsTheRead(t *testing.T) {
 }
 
 func TestCancelledReadNamesTheStandbySetting(t *testing.T) {
-	err := postgresConn{}.explainError(&pgconn.PgError{Code: "40001"})
+	err := new(postgresConn).explainError(&pgconn.PgError{Code: "40001"})
 	if !strings.Contains(err.Error(), "hot_standby_feedback") {
 		t.Errorf("explainError() = %v, want advice on hot_standby_feedback", err)
 	}
