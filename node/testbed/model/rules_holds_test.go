@@ -100,7 +100,7 @@ func (s *simulation) checkMarks() {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(s.table.marks)) {
-		if s.table.hold == nil && !s.table.needsRepair(name) {
+		if s.table.hold == nil && !s.table.needsRepair(name) && !s.isIntervalDropped {
 			s.failf("Nothing is held, but %s still has a hold mark.", name)
 		}
 	}

@@ -171,7 +171,7 @@ func (r *Row) followStatusOf(prev, reconciled *Row) {
 		r.FollowsAdverse = false
 	}
 
-	if r.FollowsAdverse {
+	if r.FollowsAdverse && prev.Status == reconciled.Status { // otherwise a held status came in between
 		r.PreviousStatus = reconciled.Status
 	}
 
