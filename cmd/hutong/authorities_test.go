@@ -124,7 +124,7 @@ func (o *outsideWorld) writeFiles() {
 
 	writeOFD := func(name string, by ofdtest.Identity, id string) {
 		value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: sealedAt}
-		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType)
+		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType, "证照有效期截止日期", "20991231")
 		o.writeFile(name, document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t))
 	}
 
