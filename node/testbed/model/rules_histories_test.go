@@ -377,6 +377,12 @@ var shrunkHistories = map[string]string{
 		require-heartbeats
 		sync`,
 
+	"an unreadable row does not end the mark unlisted": `
+		list licence permanent unlisted
+		row licence valid unreadable
+		set-expiry licence permanent
+		delete-row licence`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

@@ -173,7 +173,7 @@ func (a Affirmation) resolveLicenceExpiry(licence Licence, state statuslog.State
 	}
 
 	isManagedByConnector := state.ExpiryEntry != nil && IsFromConnector(state.ExpiryEntry.SourceStatusCode) &&
-		!isMarkedUnlisted(licence.History)
+		!IsMarkedUnlisted(licence.History)
 	if isManagedByConnector && !a.IsAbsentFromTables {
 		return 0, ErrExpiryInTable
 	}
@@ -207,7 +207,7 @@ func (a Affirmation) licenceEvents(
 	newExpiry, now trust.Time,
 ) (events []statuslog.Event, _ error) {
 	isMissing := isMissingRowReport(state)
-	addsMark := a.IsAbsentFromTables && !isMarkedUnlisted(licence.History)
+	addsMark := a.IsAbsentFromTables && !IsMarkedUnlisted(licence.History)
 	switch {
 	case isMissing && !a.IsAbsentFromTables:
 		return nil, ErrMissingFromTable
@@ -261,9 +261,9 @@ func isValidInTable(e statuslog.Entry) bool {
 	return !e.Void && e.Status == statuslog.StatusValid && IsFromConnector(e.SourceStatusCode)
 }
 
-// isMarkedUnlisted reports whether an officer has stated that no table has a licence, and no connector
+// IsMarkedUnlisted reports whether an officer has stated that no table has a licence, and no connector
 // has found a valid row since. An adverse status does not end the mark.
-func isMarkedUnlisted(history []statuslog.Entry) bool {
+func IsMarkedUnlisted(history []statuslog.Entry) bool {
 	for _, e := range slices.Backward(history) {
 		if isValidInTable(e) {
 			return false

@@ -106,20 +106,9 @@ func isMarkedUnlisted(e *statuslog.Entry) bool {
 	return e != nil && e.Kind == statuslog.KindAffirmation && e.SourceStatusCode == statement.UnlistedStatusCode
 }
 
-// isMarkedUnlisted reports whether an officer has listed the licence as one that is in no table, and no
-// connector has had a row for it since. The mark outlasts an officer's other events.
+// isMarkedUnlisted reports whether h is the history of a licence that is in no table.
 func (h *history) isMarkedUnlisted() bool {
-	for _, e := range slices.Backward(h.entries) {
-		switch {
-		case e.Void, e.Kind != statuslog.KindCredential:
-		case statement.IsFromConnector(e.SourceStatusCode):
-			return false
-		case e.SourceStatusCode == statement.UnlistedStatusCode:
-			return true
-		}
-	}
-
-	return false
+	return len(h.entries) > 0 && h.entries[0].Kind == statuslog.KindCredential && statement.IsMarkedUnlisted(h.entries)
 }
 
 // isReleased reports whether r, a missing row with the history h, is no longer this source's concern.
