@@ -92,7 +92,7 @@ func TestPilotPage(t *testing.T) {
 	p.play("workstation", strings.ReplaceAll(page, "node-1.tar\n", "node-1.tar # machine 1\n"))
 }
 
-// startSecondPilot starts Jiangsu's pilot under a root of its own, and revokes one of its two licences.
+// startSecondPilot starts Jiangsu's pilot under a root of its own, lists one licence and revokes another.
 func (p *pilotTest) startSecondPilot() {
 	pki := pkitest.New(p.T, p.TempDir(), pkitest.Options{Province: "320000", AuthorityCount: 1})
 	signer := pki.Authorities[0]
@@ -106,6 +106,7 @@ func (p *pilotTest) startSecondPilot() {
 		"hutong node install node-1.tar # machine J",
 		"hutong province publish",
 		"hutong use " + signer.Code + "-officer.profile # officer",
+		"hutong issuer affirm jiangsu/valid.ofd # officer",
 		"hutong issuer revoke jiangsu/revoked.ofd # officer",
 	} {
 		p.runLine("Jiangsu", p.addresses.Replace(line), anyOutput)

@@ -30,6 +30,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	u.upgradeProvince()
 	u.enrol(u.candidate, "tourism", trusttest.AuthorityCode("310000", 14), "--interval 0")
+	u.publishTrustList(u.candidate)
 	code := u.issue(u.old, "tourism") // the old release does not list it
 	u.run(u.candidate, "issuer", "affirm", code.file, "--dir", "tourism", "--token-file", "tourism.token",
 		"--node", u.shanghai.Nodes[0].URL())

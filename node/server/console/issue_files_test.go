@@ -141,7 +141,7 @@ func (a *archive) sealFiles(platform *trusttest.Authority) {
 
 	for version := 1; version <= 3; version++ {
 		name := trusttest.Must(identifier.NewLicence(a.police.Types[0], a.police.Code, "2", version)).Text()
-		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name))
+		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name, "证照有效期截止日期", "20991231"))
 		a.files[fmt.Sprintf("v%d.ofd", version)] = document.Sign(a, ofdtest.SignOptions{Value: value(a.police)}).Zip(a)
 	}
 }
@@ -374,7 +374,7 @@ func (a *archive) affirmThreeVersions() {
 	qian.WaitForText("h1", "待办事项")
 	a.dropFiles(qian, "v2.ofd")
 	qian.Press("查看复核事项")
-	qian.Fill("#confirm", "6")
+	qian.Fill("#confirm", "8")
 	qian.Press("同意")
 	a.waitForRemoteResult(verdict.Invalid, "v1.ofd", "v2.ofd")
 	a.waitForRemoteResult(verdict.Valid, "v3.ofd")
