@@ -93,6 +93,7 @@ func newArchive(t *testing.T) *archive {
 		for i := range l.Anchors {
 			l.Anchors[i].Formats = []string{"HT1", "OFD", "PDF"}
 			l.Anchors[i].Name = "上海市公安局"
+			l.Anchors[i].StatusCoverage.PositiveSince = l.Anchors[i].StatusCoverage.Since
 		}
 
 		i := slices.IndexFunc(l.Anchors, func(anchor list.Anchor) bool { return anchor.ID == a.neighbour.ID })
@@ -222,7 +223,7 @@ func (a *archive) affirmMany() {
 	good := []string{"one.pdf", "two.pdf", "three.pdf", "licence.ofd", "copy.pdf"}
 	a.dropFiles(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
 	waitForRow(li, "one.pdf", "无法判定")
-	waitForRow(li, "licence.ofd", holderName)
+	waitForRow(li, "licence.ofd", holderName, "无法判定", "缺少有效期")
 	fillEmptyDates(li, "2099-11-22")
 	li.WaitForText(".says .what", "确认签发：5 份文件")
 	waitForIssueScreen(li, "由本机关为文件担保", "files")
@@ -236,13 +237,14 @@ func (a *archive) affirmMany() {
 	li.Eval("batches.pass = Infinity", nil)
 	waitForIssueScreen(li, "9 份文件，5 份已确认签发", "files-results")
 	waitForRow(li, "one.pdf", "2099-11-22", "已记录")
+	waitForRow(li, "licence.ofd", "2099-11-22", "已记录")
 	waitForRow(li, "altered.ofd", "不办理", "签名")
 	waitForRow(li, "changed.pdf", "不办理", "改动")
 	waitForRow(li, "others.pdf", "不办理", "签发机关")
 	waitForRow(li, "notes.doc", "不办理")
 	a.assertBatchCount(1)
 	a.waitForRemoteResult(verdict.Valid, good...)
-	a.waitForRemoteResult(verdict.Indeterminate, "others.pdf")
+	a.waitForRemoteResult(verdict.Indeterminate, "others.pdf", "v1.ofd")
 }
 
 // revokeOne takes the file that was sealed twice, whose first revision must be revoked too.

@@ -11,15 +11,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Under positive coverage, a licence is valid only if a row of the authority's table lists it.
-// While the fake node reports a sealed licence as unlisted, `issuer affirm` and `issuer reinstate`
-// must say so. Once it is listed, affirm succeeds.
-func TestPositiveCoverageNeedsARow(t *testing.T) {
+// If an authority has a connector, a row of its table lists a licence. While the fake node has no event
+// about a sealed licence, `issuer affirm` and `issuer reinstate` must say so. Once it is listed, affirm
+// succeeds.
+func TestLicenceOfAConnectorNeedsARow(t *testing.T) {
 	const licenceType = "11100000000013338W011"
 	province := trusttest.NewWorld(trusttest.Config{}).Admit("310000")
 	a := province.AddAuthority(trusttest.AuthorityConfig{ID: "bureau", Types: []string{licenceType}, Operated: true})
@@ -35,7 +36,7 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 	}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), a.Key, a.Certificate.Raw))
 	id := trusttest.Must(identifier.NewLicence(licenceType, a.Code, "1", 1)).Text()
-	files := trusttest.Must(ofdbuild.Document("证照标识", id).Seal(seal, a.Key, a.Certificate.Raw, sealedAt))
+	files := trusttest.Must(ofdbuild.Document("证照标识", id, "有效期截止日期", "长期").Seal(seal, a.Key, a.Certificate.Raw, sealedAt))
 
 	anchor := province.NextList(func(*list.List) {}).Anchors[0]
 	anchor.StatusCoverage = list.Coverage{Kind: list.CoverageLog, PositiveSince: cli.Now() - trusttest.Day}
@@ -43,14 +44,16 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 		Province: "310000",
 		Statuses: []api.AuthorityStatus{},
 		Subject:  trust.Subject{1},
-		Unlisted: true,
 	}
 	receipt := api.Receipt{Province: "310000", State: &api.AuthorityStatus{Status: statuslog.StatusValid}}
 	d := newWorkstation(t)
 	d.authority.Authority = a.Code
 	d.authority.Operated = true
 	d.authority.Anchors = []list.Anchor{anchor}
+	d.authority.Sources = []registry.SourceState{{}}
+	histories := []api.LicenceHistory{{Subject: status.Subject}}
 	d.responses = map[string]any{
+		"/v1/authority/licences": histories,
 		"/v1/credentials/status": status,
 		"/v1/credentials/history": api.History{
 			Events:   []api.LoggedEvent{},
@@ -67,7 +70,7 @@ func TestPositiveCoverageNeedsARow(t *testing.T) {
 	d.runAndExpect("reinstate "+id, cli.ExitOK, "also needs a row")
 
 	d.mu.Lock()
-	status.Unlisted = false
+	histories[0].Events = []api.LoggedEvent{{Event: api.Event{Status: "valid", SourceStatusCode: "sync"}}}
 	d.mu.Unlock()
 	d.runAndExpect("affirm licence.ofd", cli.ExitOK, "already affirmed")
 }
