@@ -25,7 +25,7 @@ var inquiries = []struct {
 	}},
 	{reasonHeld, advice{
 		WhoAuthority,
-		"The authority's engineer reads the connector's report, and repairs missing rows and unknown status words.",
+		"The authority's engineer reads the connector's report, and repairs missing rows and unknown status words. Without a connector, an officer affirms the licences in the authority's own archive, with their expiry dates.",
 	}},
 }
 

@@ -332,7 +332,7 @@ func (a *archive) approveAsSecondOfficer() {
 	a.waitForRemoteResult(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
-	li.WaitForText("h1", "有 2 项待办事项") // the proposal, and the earlier refusals of unaffirmed files
+	li.WaitForText("h1", "有 3 项待办事项") // the proposal, and the earlier refusals of unaffirmed and unlisted files
 	a.dropFiles(li, "three.pdf")
 	li.Press("吊销、注销")
 	tickAndPress(li, "提请复核")
@@ -340,7 +340,7 @@ func (a *archive) approveAsSecondOfficer() {
 	a.assertBatchCount(4)
 
 	wang := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "wang", a.police.Code))
-	wang.WaitForText("h1", "有 3 项待办事项")
+	wang.WaitForText("h1", "有 4 项待办事项")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
 	wang.WaitForText(".notice", "复核事项不含姓名")
 	a.dropFiles(wang, "one.pdf")

@@ -67,6 +67,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		file := w.chainPEM(w.Issue(c.Profile))
 		spec := province.AnchorSpec{ID: "x", Name: "示例", Authority: own}
 		spec.Roles = []list.Role{c.role}
+		w.province.TrustList.SetGrantDefaults(&spec.AnchorGrant, own, false, nil)
 		spec.Types = []string{pkitest.DefaultType}
 		spec.Formats = []string{"OFD"}
 		_, err := w.province.TrustList.ImportAnchor(file, spec, now())

@@ -102,7 +102,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		ID:          "x",
 		Name:        "示例局",
 		Authority:   code,
-		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}, StatusSigner: list.SignerOperator},
 	}
 	results := must(w.province.TrustList.ImportAnchor(chain, spec, now()))
 	assertListsOnlyUsable("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))

@@ -74,8 +74,8 @@ function headline(tasks, proposalCount) {
       "paper",
       t("尚未确认任何文件", "No files have been affirmed yet") + taskSuffix,
       t(
-        `${profile.name}。PDF 等没有证照标识的文件，确认之前不能通过核验。请把档案文件夹拖到本页。`,
-        `${profile.name}. A PDF or other file without an identifier does not pass verification until you affirm it. To begin, drop your archive folder on this page.`
+        `${profile.name}。证照须经本机关确认或由连接器报送，才能通过核验。请把档案文件夹拖到本页。`,
+        `${profile.name}. A licence does not pass verification until you affirm it, or a connector reports it. To begin, drop your archive folder on this page.`
       )
     );
   }
@@ -85,7 +85,7 @@ function headline(tasks, proposalCount) {
   const title = needsAttention
     ? t(`本机关有 ${taskCount} 项待办事项`, `Your authority has open tasks: ${taskCount}`)
     : t("本机关状态正常", "Your authority is in good standing") + taskSuffix;
-  const detail = t("。没有证照标识的文件须先确认。", ". A file without an identifier must be affirmed first.");
+  const detail = t("。未经连接器报送的证照须先确认。", ". A licence must be affirmed first, unless a connector reports it.");
   return screenHeader(iconForTasks(tasks), title, profile.name + detail);
 }
 
