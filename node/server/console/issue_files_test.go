@@ -93,6 +93,7 @@ func newArchive(t *testing.T) *archive {
 		for i := range l.Anchors {
 			l.Anchors[i].Formats = []string{"HT1", "OFD", "PDF"}
 			l.Anchors[i].Name = "上海市公安局"
+			l.Anchors[i].StatusCoverage.PositiveSince = l.Anchors[i].StatusCoverage.Since
 		}
 
 		i := slices.IndexFunc(l.Anchors, func(anchor list.Anchor) bool { return anchor.ID == a.neighbour.ID })
@@ -141,7 +142,7 @@ func (a *archive) sealFiles(platform *trusttest.Authority) {
 
 	for version := 1; version <= 3; version++ {
 		name := trusttest.Must(identifier.NewLicence(a.police.Types[0], a.police.Code, "2", version)).Text()
-		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name))
+		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name, "证照有效期截止日期", "20991231"))
 		a.files[fmt.Sprintf("v%d.ofd", version)] = document.Sign(a, ofdtest.SignOptions{Value: value(a.police)}).Zip(a)
 	}
 }
@@ -222,7 +223,7 @@ func (a *archive) affirmMany() {
 	good := []string{"one.pdf", "two.pdf", "three.pdf", "licence.ofd", "copy.pdf"}
 	a.dropFiles(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
 	waitForRow(li, "one.pdf", "无法判定")
-	waitForRow(li, "licence.ofd", holderName)
+	waitForRow(li, "licence.ofd", holderName, "无法判定", "缺少有效期")
 	fillEmptyDates(li, "2099-11-22")
 	li.WaitForText(".says .what", "确认签发：5 份文件")
 	waitForIssueScreen(li, "由本机关为文件担保", "files")
@@ -236,13 +237,14 @@ func (a *archive) affirmMany() {
 	li.Eval("batches.pass = Infinity", nil)
 	waitForIssueScreen(li, "9 份文件，5 份已确认签发", "files-results")
 	waitForRow(li, "one.pdf", "2099-11-22", "已记录")
+	waitForRow(li, "licence.ofd", "2099-11-22", "已记录")
 	waitForRow(li, "altered.ofd", "不办理", "签名")
 	waitForRow(li, "changed.pdf", "不办理", "改动")
 	waitForRow(li, "others.pdf", "不办理", "签发机关")
 	waitForRow(li, "notes.doc", "不办理")
 	a.assertBatchCount(1)
 	a.waitForRemoteResult(verdict.Valid, good...)
-	a.waitForRemoteResult(verdict.Indeterminate, "others.pdf")
+	a.waitForRemoteResult(verdict.Indeterminate, "others.pdf", "v1.ofd")
 }
 
 // revokeOne takes the file that was sealed twice, whose first revision must be revoked too.
@@ -330,7 +332,7 @@ func (a *archive) approveAsSecondOfficer() {
 	a.waitForRemoteResult(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
-	li.WaitForText("h1", "有 2 项待办事项") // the proposal, and the earlier refusals of unaffirmed files
+	li.WaitForText("h1", "有 3 项待办事项") // the proposal, and the earlier refusals of unaffirmed and unlisted files
 	a.dropFiles(li, "three.pdf")
 	li.Press("吊销、注销")
 	tickAndPress(li, "提请复核")
@@ -338,7 +340,7 @@ func (a *archive) approveAsSecondOfficer() {
 	a.assertBatchCount(4)
 
 	wang := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "wang", a.police.Code))
-	wang.WaitForText("h1", "有 3 项待办事项")
+	wang.WaitForText("h1", "有 4 项待办事项")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
 	wang.WaitForText(".notice", "复核事项不含姓名")
 	a.dropFiles(wang, "one.pdf")
@@ -374,7 +376,7 @@ func (a *archive) affirmThreeVersions() {
 	qian.WaitForText("h1", "待办事项")
 	a.dropFiles(qian, "v2.ofd")
 	qian.Press("查看复核事项")
-	qian.Fill("#confirm", "6")
+	qian.Fill("#confirm", "8")
 	qian.Press("同意")
 	a.waitForRemoteResult(verdict.Invalid, "v1.ofd", "v2.ofd")
 	a.waitForRemoteResult(verdict.Valid, "v3.ofd")
