@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -18,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -60,8 +62,9 @@ type simBureau struct {
 }
 
 type simLicence struct {
-	bureau *simBureau
-	file   []byte
+	bureau     *simBureau
+	identifier string
+	file       []byte
 }
 
 func (c *simCountry) newCA(name string, lifetime time.Duration) ofdtest.Identity {
@@ -136,10 +139,18 @@ func (c *simCountry) sealLicence(b *simBureau, signer *simSigner, at time.Time) 
 	}
 	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer.Identity, Seal: seal.Make(c.t), Time: trust.TimeOf(at)}
 	document := ofdtest.Document("证照标识", id.Text(), "有效期截止日期", "长期")
-	return simLicence{b, document.Sign(c.t, ofdtest.SignOptions{Value: value}).Zip(c.t)}
+	return simLicence{b, id.Text(), document.Sign(c.t, ofdtest.SignOptions{Value: value}).Zip(c.t)}
 }
 
 // sendSample sends the operator a sealed file and the certificate of its CA.
+// listLicence does what an authority's own system does for each new licence. It registers no issuance.
+func (c *simCountry) listLicence(l simLicence) {
+	token := trusttest.Must(os.ReadFile(filepath.Join(c.dir, l.bureau.code+".token")))
+	listing := api.Event{Identifier: l.identifier, Status: "valid", Effective: new(statuslog.MinEffectiveTime)}
+	request := api.Events{Authority: l.bureau.code, Events: []api.Event{listing}}
+	trusttest.Must(l.bureau.home.client.PushEvents(c.t.Context(), strings.TrimSpace(string(token)), request))
+}
+
 func (c *simCountry) sendSample(b *simBureau, signer *simSigner) {
 	b.home.inbox[b.code+".ofd"] = c.sealLicence(b, signer, time.Now()).file
 	b.home.inbox[b.code+"-ca.cer"] = signer.ca.Raw
@@ -210,13 +221,21 @@ func (c *simCountry) publishCRL() {
 	time.Sleep(10 * time.Second) // the entries reach the other province
 }
 
+// forge seals two forgeries with the authority's current key, and backdates one. They copy listed
+// identifiers, because they would otherwise fail whatever the state of the key.
+func (c *simCountry) forge(b *simBureau) {
+	for _, sealedAt := range []time.Time{time.Now(), time.Now().Add(-oneWeek)} {
+		forgery := c.sealLicence(b, b.current, sealedAt)
+		c.listLicence(forgery)
+		c.forgeries = append(c.forgeries, forgery)
+	}
+}
+
 // revokeCertificate has the CA revoke a certificate without a reason. The authority continues with a new
 // key, and tells nobody.
 func (c *simCountry) revokeCertificate(b *simBureau) {
 	c.addCRLEntry(b.current, certs.Unspecified)
-	c.forgeries = append(c.forgeries,
-		c.sealLicence(b, b.current, time.Now()),
-		c.sealLicence(b, b.current, time.Now().Add(-oneWeek)))
+	c.forge(b)
 
 	b.archive = nil
 	b.keepsKey = false
@@ -241,9 +260,7 @@ func (c *simCountry) merge(b *simBureau) {
 func (c *simCountry) stealSeal(b *simBureau) {
 	lastLicence := b.archive[len(b.archive)-1]
 	c.runAsOfficer(lastLicence, "hutong issuer seal lost --yes --file")
-	c.forgeries = append(c.forgeries,
-		c.sealLicence(b, b.current, time.Now()),
-		c.sealLicence(b, b.current, time.Now().Add(-oneWeek)))
+	c.forge(b)
 	c.sealedBeforeTheft = append(c.sealedBeforeTheft, b.archive[0], lastLicence)
 
 	b.archive = nil

@@ -86,6 +86,15 @@ var oneVisitKinds = []string{
 // some older ones, and everything that must not pass. It returns the genuine licences that were
 // turned away.
 func (c *simCountry) assertVerdictsOnLicences() (turnedAway []simLicence) {
+	newLicences := map[*simBureau]simLicence{}
+	for _, b := range c.bureaus {
+		if b.isIssuing {
+			newLicences[b] = c.sealLicence(b, b.current, time.Now())
+			c.listLicence(newLicences[b])
+		}
+	}
+
+	time.Sleep(5 * time.Second) // the listings reach the other province
 	for i, b := range c.bureaus {
 		if len(b.archive) > 0 && (c.week+i)%8 == 0 {
 			c.assertResult("an older licence", b.archive[len(b.archive)/2], verdict.Valid)
@@ -95,7 +104,7 @@ func (c *simCountry) assertVerdictsOnLicences() (turnedAway []simLicence) {
 			continue
 		}
 
-		licence := c.sealLicence(b, b.current, time.Now())
+		licence := newLicences[b]
 		if b.habit == staysSilent && c.verify(licence).Result == verdict.Indeterminate {
 			turnedAway = append(turnedAway, licence)
 			continue

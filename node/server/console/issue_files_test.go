@@ -374,7 +374,7 @@ func (a *archive) affirmThreeVersions() {
 
 	qian := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "qian", a.police.Code))
 	qian.WaitForText("h1", "待办事项")
-	a.dropFiles(qian, "v2.ofd")
+	a.dropFiles(qian, "v1.ofd")
 	qian.Press("查看复核事项")
 	qian.Fill("#confirm", "8")
 	qian.Press("同意")
