@@ -46,7 +46,7 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		Samples:         samples,
 		SampleDir:       s.saveDir,
 		Platform:        holderApp{scenario},
-		NewLicence:      scenario.sealNewDrivingLicence,
+		NewLicence:      func() ([]byte, error) { return s.issueDrivingLicence(ctx) },
 		RequestCardCopy: scenario.requestCardCopy,
 		Consoles: []phone.RoleConsole{
 			{Name: "hotel", NodeURL: shanghaiURL, Token: scenario.hotelClerk.token, GuideScript: phone.HotelGuide},
@@ -64,15 +64,22 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	})
 }
 
-// sealNewDrivingLicence seals a new driving licence. A revocation is final, so the visitor gets a new
-// licence for each attempt, and the samples keep their verdicts.
-func (s *counterScenario) sealNewDrivingLicence() ([]byte, error) {
-	files, err := s.homeProvince.sealLicence(s.drivingLicenceSpec(), s.nextSerial())
+// issueDrivingLicence seals and lists a new driving licence. A revocation is final, so the visitor gets
+// a new licence for each attempt, and the samples keep their verdicts.
+func (s *story) issueDrivingLicence(ctx context.Context) ([]byte, error) {
+	home := s.scenario.homeProvince
+	spec := s.scenario.drivingLicenceSpec()
+	files, err := home.sealLicence(spec, s.scenario.nextSerial())
 	if err != nil {
 		return nil, err
 	}
 
-	return files.Zip()
+	file, err := files.Zip()
+	if err != nil {
+		return nil, err
+	}
+
+	return file, s.listFile(ctx, home, spec.issuer, string(file))
 }
 
 // A holderApp is the holder platform of 广东, which has one user. It implements phone.Platform by
