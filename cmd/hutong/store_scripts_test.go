@@ -26,7 +26,7 @@ const (
 )
 
 // startStore writes the files and starts the database for docs/operate/connect-store.md. Each of 200
-// authorities has 30 licences, of which the second is revoked. A paper licence belongs to nobody.
+// authorities has 30 licences, of which the second is revoked. A cancelled paper licence belongs to nobody.
 func (o *outsideWorld) startStore() {
 	t := o.ts.Value(testKey{}).(testing.TB)
 	const authorityCount = 200
@@ -47,7 +47,7 @@ func (o *outsideWorld) startStore() {
 
 	o.store = servers.StartForTest(t, servers.StartPostgreSQL)
 	createStoreTable(t, o.store, rows)
-	execSQL(t, o.store, "INSERT INTO licences (id, zt) VALUES ('paper', '正常')")
+	execSQL(t, o.store, "INSERT INTO licences (id, zt) VALUES ('paper', '注销')")
 	f.writeFile("database.url", []byte(o.store.Address))
 }
 

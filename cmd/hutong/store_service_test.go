@@ -58,7 +58,7 @@ func testStoreService(t *testing.T, db *servers.Database) {
 	}
 
 	s.startConnector(options)
-	s.waitForServiceStatus("authorities up to date: 7; loading: 0; .* no connected authority: 30, not valid: 0;")
+	s.waitForServiceStatus("authorities up to date: 7; loading: 0; .* no connected authority: 30, valid: 30;")
 	s.waitForVerdict(s.sealOFD(1, 1), "valid")
 	s.waitForVerdict(s.sealOFD(authorityCount, 1), "indeterminate")
 
