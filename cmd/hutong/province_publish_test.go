@@ -55,7 +55,8 @@ func TestPublishSchedulesListing(t *testing.T) {
 	earliestStart := cli.Now() + 32*trusttest.Day
 	f.assertCommand(cli.ExitOK, publishDraft, "has not listed is indeterminate")
 	published := trusttest.Must(province.Load("sh")).TrustList.LastPublished()
-	if got := list.PositiveSince(published.Anchors, policeCode); got < earliestStart || got > cli.Now()+32*trusttest.Day {
+	got := list.PositiveSince(published.Anchors, policeCode)
+	if got < earliestStart || got > cli.Now()+32*trusttest.Day {
 		t.Errorf("PositiveSince(police) = %s, want 32 days from now", got)
 	}
 

@@ -54,7 +54,9 @@ func (s *story) listFile(ctx context.Context, m *member, owner *issuer, file str
 		receipt, err = nodeClient.PushEvents(ctx, owner.token, events)
 		return err
 	}
-	if err := s.retry(ctx, "the cluster of "+string(m.Code)+" to list a licence", propagationTimeout, affirm); err != nil {
+
+	err := s.retry(ctx, "the cluster of "+string(m.Code)+" to list a licence", propagationTimeout, affirm)
+	if err != nil {
 		return err
 	}
 

@@ -100,34 +100,130 @@ func TestList(t *testing.T) {
 		{"the officer gives the date", nil, given{ExpiresAt: nextYear}, "valid next year", nil},
 		{"the date has passed", nil, given{ExpiresAt: lastYear}, "expired", nil},
 		{"the date of a folder has passed", nil, given{ExpiresAt: lastYear, InBulk: true}, "expired", nil},
-		{"a folder's date and a dated file", nil, given{ExpiresAt: lastYear, FileExpiresAt: nextYear, InBulk: true}, "valid", nil},
-		{"an earlier date than the file's", nil, given{ExpiresAt: nextYear, FileExpiresAt: permanent}, "valid next year", nil},
+		{
+			"a folder's date and a dated file",
+			nil,
+			given{ExpiresAt: lastYear, FileExpiresAt: nextYear, InBulk: true},
+			"valid",
+			nil,
+		},
+		{
+			"an earlier date than the file's",
+			nil,
+			given{ExpiresAt: nextYear, FileExpiresAt: permanent},
+			"valid next year",
+			nil,
+		},
 		{"a later date than the file's", nil, given{ExpiresAt: permanent, FileExpiresAt: nextYear}, "valid", nil},
 
 		{"the log has the date", history{listed(nextYear, "")}, given{}, "valid next year", nil},
 		{"a renewal", history{listed(lastYear, "")}, given{ExpiresAt: nextYear}, "valid next year", nil},
-		{"a renewed file", history{listed(lastYear, "")}, given{ExpiresAt: nextYear, FileExpiresAt: nextYear}, "valid next year", nil},
+		{
+			"a renewed file",
+			history{listed(lastYear, "")},
+			given{ExpiresAt: nextYear, FileExpiresAt: nextYear},
+			"valid next year",
+			nil,
+		},
 		{"a renewal is shortened", history{renewal}, given{ExpiresAt: nextYear}, "valid next year", nil},
 		{"a renewal is ended", history{renewal}, given{ExpiresAt: lastYear}, "expired", nil},
-		{"a folder extends no date", history{listed(lastYear, "")}, given{ExpiresAt: nextYear, InBulk: true}, "expired", nil},
-		{"a folder shortens no renewal", history{renewal}, given{ExpiresAt: lastYear, InBulk: true}, "valid the year after", nil},
-		{"an old file shortens no renewal", history{renewal}, given{ExpiresAt: permanent, FileExpiresAt: lastYear}, "valid the year after", nil},
-		{"a folder and a renewal that states its date", history{listed(0, "")}, given{ExpiresAt: lastYear, InBulk: true}, "", statement.ErrDatedCopyInBulk},
+		{
+			"a folder extends no date",
+			history{listed(lastYear, "")},
+			given{ExpiresAt: nextYear, InBulk: true},
+			"expired",
+			nil,
+		},
+		{
+			"a folder shortens no renewal",
+			history{renewal},
+			given{ExpiresAt: lastYear, InBulk: true},
+			"valid the year after",
+			nil,
+		},
+		{
+			"an old file shortens no renewal",
+			history{renewal},
+			given{ExpiresAt: permanent, FileExpiresAt: lastYear},
+			"valid the year after",
+			nil,
+		},
+		{
+			"a folder and a renewal that states its date",
+			history{listed(0, "")},
+			given{ExpiresAt: lastYear, InBulk: true},
+			"",
+			statement.ErrDatedCopyInBulk,
+		},
 
 		{"a suspended licence", history{suspension}, given{ExpiresAt: nextYear}, "suspended", nil},
-		{"a suspended licence is renewed", history{listed(lastYear, ""), suspension}, given{ExpiresAt: nextYear, IsAbsentFromTables: true}, "suspended", nil},
+		{
+			"a suspended licence is renewed",
+			history{listed(lastYear, ""), suspension},
+			given{ExpiresAt: nextYear, IsAbsentFromTables: true},
+			"suspended",
+			nil,
+		},
 		{"a revoked licence", history{changedTo(statuslog.StatusRevoked, "")}, given{InBulk: true}, "revoked", nil},
 
 		{"a connector has no row yet", nil, given{FileExpiresAt: nextYear, HasSource: true}, "not listed", nil},
-		{"no table has the licence", nil, given{FileExpiresAt: nextYear, HasSource: true, IsAbsentFromTables: true}, "valid", nil},
-		{"a row without a date", history{listed(0, "sync")}, given{ExpiresAt: nextYear, HasSource: true, InBulk: true}, "valid next year", nil},
-		{"a row with a date", history{listed(nextYear, "sync")}, given{ExpiresAt: yearAfter}, "", statement.ErrExpiryInTable},
+		{
+			"no table has the licence",
+			nil,
+			given{FileExpiresAt: nextYear, HasSource: true, IsAbsentFromTables: true},
+			"valid",
+			nil,
+		},
+		{
+			"a row without a date",
+			history{listed(0, "sync")},
+			given{ExpiresAt: nextYear, HasSource: true, InBulk: true},
+			"valid next year",
+			nil,
+		},
+		{
+			"a row with a date",
+			history{listed(nextYear, "sync")},
+			given{ExpiresAt: yearAfter},
+			"",
+			statement.ErrExpiryInTable,
+		},
 		{"a missing row", history{listed(nextYear, ""), missing}, given{}, "", statement.ErrMissingFromTable},
-		{"a folder is freed", history{listed(nextYear, ""), missing}, given{IsAbsentFromTables: true, InBulk: true}, "valid next year", nil},
-		{"a dropped row in a folder", history{listed(nextYear, "sync"), missing}, given{IsAbsentFromTables: true, InBulk: true}, "", statement.ErrUnlistedInBulk},
-		{"a dropped row is freed", history{listed(0, "sync"), missing}, given{IsAbsentFromTables: true, ExpiresAt: nextYear}, "valid next year", nil},
-		{"a dropped row is renewed", history{listed(lastYear, "sync"), missing}, given{IsAbsentFromTables: true, ExpiresAt: nextYear}, "valid next year", nil},
-		{"a report hides a suspension", history{suspension, missing}, given{IsAbsentFromTables: true, ExpiresAt: nextYear}, "other", nil},
+		{
+			"a folder is freed",
+			history{listed(nextYear, ""), missing},
+			given{IsAbsentFromTables: true, InBulk: true},
+			"valid next year",
+			nil,
+		},
+		{
+			"a dropped row in a folder",
+			history{listed(nextYear, "sync"), missing},
+			given{IsAbsentFromTables: true, InBulk: true},
+			"",
+			statement.ErrUnlistedInBulk,
+		},
+		{
+			"a dropped row is freed",
+			history{listed(0, "sync"), missing},
+			given{IsAbsentFromTables: true, ExpiresAt: nextYear},
+			"valid next year",
+			nil,
+		},
+		{
+			"a dropped row is renewed",
+			history{listed(lastYear, "sync"), missing},
+			given{IsAbsentFromTables: true, ExpiresAt: nextYear},
+			"valid next year",
+			nil,
+		},
+		{
+			"a report hides a suspension",
+			history{suspension, missing},
+			given{IsAbsentFromTables: true, ExpiresAt: nextYear},
+			"other",
+			nil,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			log := new(fakeLog)
@@ -142,7 +238,8 @@ func TestList(t *testing.T) {
 			}
 
 			for _, e := range listing.Events {
-				if isMarked := e.SourceStatusCode == statement.UnlistedStatusCode; isMarked != test.given.IsAbsentFromTables {
+				isMarked := e.SourceStatusCode == statement.UnlistedStatusCode
+				if isMarked != test.given.IsAbsentFromTables {
 					t.Errorf("List() gives an event the source status code %q", e.SourceStatusCode)
 				}
 			}
@@ -168,8 +265,22 @@ func TestListANewVersion(t *testing.T) {
 		want, wantObstacle string
 	}{
 		{"a replacement", listed(0, ""), 0, false, "superseded, valid", ""},
-		{"after a revocation", changedTo(statuslog.StatusRevoked, ""), 0, false, "revoked, not listed", statement.WarnDoubtRemains},
-		{"during a suspension", changedTo(statuslog.StatusSuspended, ""), 0, false, "suspended, not listed", statement.WarnDoubtRemains},
+		{
+			"after a revocation",
+			changedTo(statuslog.StatusRevoked, ""),
+			0,
+			false,
+			"revoked, not listed",
+			statement.WarnDoubtRemains,
+		},
+		{
+			"during a suspension",
+			changedTo(statuslog.StatusSuspended, ""),
+			0,
+			false,
+			"suspended, not listed",
+			statement.WarnDoubtRemains,
+		},
 		{"issued during a suspension", changedTo(statuslog.StatusSuspended, ""), 0, true, "superseded, valid", ""},
 		{"before it takes effect", listed(0, ""), nextYear, false, "valid, not listed", statement.WarnNotStarted},
 	} {

@@ -36,7 +36,8 @@ func TestLicenceOfAConnectorNeedsARow(t *testing.T) {
 	}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), a.Key, a.Certificate.Raw))
 	id := trusttest.Must(identifier.NewLicence(licenceType, a.Code, "1", 1)).Text()
-	files := trusttest.Must(ofdbuild.Document("证照标识", id, "有效期截止日期", "长期").Seal(seal, a.Key, a.Certificate.Raw, sealedAt))
+	document := ofdbuild.Document("证照标识", id, "有效期截止日期", "长期")
+	files := trusttest.Must(document.Seal(seal, a.Key, a.Certificate.Raw, sealedAt))
 
 	anchor := province.NextList(func(*list.List) {}).Anchors[0]
 	anchor.StatusCoverage = list.Coverage{Kind: list.CoverageLog, PositiveSince: cli.Now() - trusttest.Day}

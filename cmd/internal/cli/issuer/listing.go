@@ -61,7 +61,8 @@ func (s *sender) fetchLicenceHistories(ctx context.Context, names []licenceName)
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(histories)), api.MaxLicences) {
 		var request api.LicencesRequest
 		for _, name := range chunk {
-			request.Licences = append(request.Licences, api.LicenceName{Identifier: name.identifier, Subject: name.subject})
+			licence := api.LicenceName{Identifier: name.identifier, Subject: name.subject}
+			request.Licences = append(request.Licences, licence)
 		}
 
 		response, err := retryWhileBusy(ctx, s.notices, func() ([]api.LicenceHistory, error) {
