@@ -36,6 +36,7 @@ func TestAllowedResults(t *testing.T) {
 			"[invalid]",
 		},
 		"spreading": {trackedCredential{expiresAt: 9, status: good, nextStatus: revoked}, member{}, "[valid invalid]"},
+		"new":       {trackedCredential{expiresAt: 9, nextStatus: good}, member{}, "[indeterminate valid]"},
 		"revoked":   {trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked}, member{}, "[invalid]"},
 		"six days": {
 			trackedCredential{expiresAt: 9, status: good, nextStatus: good},

@@ -25,7 +25,7 @@ type trackedCredential struct {
 	expiresAt trust.Time
 	isForged  bool
 	// status and nextStatus are guarded by world.mu. They differ while a change propagates, and
-	// either is then correct.
+	// either is then correct. status is zero until the credential's first event has propagated.
 	status, nextStatus statuslog.Status
 }
 
@@ -39,6 +39,8 @@ func (c *trackedCredential) allowedResults(today int, now trust.Time) (results [
 
 	for _, status := range []statuslog.Status{c.status, c.nextStatus} {
 		switch {
+		case status == 0 && !c.isForged:
+			results = append(results, verdict.Indeterminate) // not listed
 		case c.isForged || now > c.expiresAt || status != statuslog.StatusValid:
 			results = append(results, verdict.Invalid)
 		case !isHeadStale || c.home.isRecovering || today-c.home.lostOnDay == maxHeadAgeDays:
@@ -171,7 +173,6 @@ func (w *world) issueAndPush(ctx context.Context, m *member) error {
 			home:       m,
 			expiresAt:  w.now().Add(kind.days*day + day/2),
 			isForged:   kind.issuer == m.forger,
-			status:     statuslog.StatusValid,
 			nextStatus: kind.status,
 		}
 		text, handle, err := kind.issuer.Issue(
