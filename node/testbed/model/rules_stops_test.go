@@ -17,8 +17,12 @@ var otherNameOfPermit = map[string]string{"permit-ofd": permitKey, permitKey: "p
 // namesToStop returns the names of the permit that the next pass must stop.
 func (s *simulation) namesToStop() (names []string) {
 	row, exists := s.table.rows["permit-ofd"]
-	if !exists || model.IsFinal(row.Status) {
+	if !exists {
 		return nil
+	}
+
+	if model.IsFinal(row.Status) {
+		return s.namesStoppedByPenalty(row.Status)
 	}
 
 	for name, other := range otherNameOfPermit {
@@ -28,6 +32,23 @@ func (s *simulation) namesToStop() (names []string) {
 	}
 
 	return names
+}
+
+// namesStoppedByPenalty is namesToStop after the row of permit-ofd has got a final status. If that is a penalty,
+// the key stays stopped until the PDFs' rows have ended too.
+func (s *simulation) namesStoppedByPenalty(rowStatus string) []string {
+	officersStatus := s.truth.OfficersStatus("permit-ofd")
+	if (rowStatus != "revoked" && rowStatus != "rescinded") || officersStatus == "" || officersStatus == "superseded" {
+		return nil
+	}
+
+	for _, d := range s.documents {
+		if row, exists := s.table.rows[d.name]; exists && d.truth.HasLicenceKey && !model.IsFinal(row.Status) {
+			return []string{permitKey}
+		}
+	}
+
+	return nil
 }
 
 // isStopOrRelease reports whether e, which is f in the model's terms, is a stop mark that an officer's status
@@ -76,4 +97,9 @@ func TestBothCopiesAreFreedAfterTheirSuspensions(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACopyStaysStoppedWhenTheTableRevokesOnlyTheOther(t *testing.T) {
+	const steps = "row permit valid, row permit-ofd valid, officer permit-ofd revoked, sync, row permit-ofd revoked, sync"
+	runAfterSteps(t, steps, func(t *testing.T, s *simulation) { s.assertResult(t, "permit", "indeterminate") })
 }

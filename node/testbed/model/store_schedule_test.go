@@ -375,7 +375,9 @@ func TestStoreRemovedProfileSendsNothing(t *testing.T) {
 		w.sleep(storeInterval)
 
 		w.assertResult("indeterminate", 0, 0, 2)
-		want := []connector.StrayCount{{Authority: w.code(0), Rows: licencesPerAuthority, Valid: licencesPerAuthority - 1}}
+		want := []connector.StrayCount{
+			{Authority: w.code(0), Rows: licencesPerAuthority, Valid: licencesPerAuthority - 1},
+		}
 		w.change(func() {
 			if got := w.outcome.Store.Strays; !slices.Equal(got, want) {
 				t.Errorf("strays = %+v, want %+v", got, want)

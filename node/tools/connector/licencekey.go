@@ -65,18 +65,18 @@ func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (rules.Row, error) {
 // identifier, the licence's row is marked as stopped. If the identifier stops the key, a stopped row for the key
 // is added. See rules.View.Stops.
 //
-// A row with a final status has ended only its own file, and the key may have passed to a new licence.
+// The key of a row that has ended without a penalty may have passed to a new licence, so that row stops nothing.
 func (p *rowParser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (func(rules.Row) error, error) {
 	if p.logView == nil || !isUsableLicenceKey(sourceRow.Fields[source.ColumnLicenceKey]) {
 		return visit, nil
 	}
 
 	keyRow, err := p.parseLicenceKey(sourceRow)
-	if err != nil || keyRow.Status.IsFinal() {
+	if err != nil || (keyRow.Status.IsFinal() && !statement.CastsDoubt(keyRow.Status)) {
 		return visit, err
 	}
 
-	isStoppedByKey := p.logView.Stops(&keyRow)
+	isStoppedByKey := !keyRow.Status.IsFinal() && p.logView.Stops(&keyRow)
 	keyRow.IsStopped = true
 	return func(r rules.Row) error {
 		if r.IsUnnamed() || r.ImpliedByHigherVersion {

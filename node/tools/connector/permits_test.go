@@ -155,18 +155,6 @@ func (o *permitOffice) suspendByHand(file pdfbuild.File) {
 	waitForNextSecond()
 }
 
-// loadLongAgo makes a pass whose heartbeat is already overdue. No licence is valid until the
-// cluster accepts a later heartbeat.
-func (o *permitOffice) loadLongAgo(sent int) {
-	o.Helper()
-	db := must(source.NewDatabase(o.database))
-	defer db.Close()
-
-	o.cfg.Source = backdatedSource{db, time.Now().Add(-2 * time.Hour)}
-	o.assertPassSends(sent)
-	o.cfg.Source = nil
-}
-
 func withoutExpiryColumn(o *permitOffice) {
 	o.addRow(2, o.fileB, futureDate)
 	o.assertPassSends(1)
@@ -495,14 +483,4 @@ func otherProgramProposes(o *permitOffice) {
 	if !o.fetchProfile().Overdue {
 		o.Error("the first heartbeat counts although a program's proposal is open")
 	}
-}
-
-// assertOverdue checks that no heartbeat has followed loadLongAgo, so that the file is indeterminate.
-func (o *permitOffice) assertOverdue(f pdfbuild.File) {
-	o.Helper()
-	if !o.fetchProfile().Overdue {
-		o.Error("the connector has sent a heartbeat, want it withheld")
-	}
-
-	o.assertVerdict(string(verdict.HeartbeatOverdue), f)
 }

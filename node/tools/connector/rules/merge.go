@@ -51,6 +51,9 @@ func MergeRows(group []Row) Row {
 
 	merged.mergeFileTerms(group)
 
+	// If the table has ended every row, no file is left to stop.
+	merged.IsStopped = merged.IsStopped && slices.ContainsFunc(group, func(r Row) bool { return !r.Status.IsFinal() })
+
 	if !merged.IsUnnamed() &&
 		slices.ContainsFunc(group, func(other Row) bool { return other.Status != merged.Status }) {
 		merged.Status = statuslog.StatusOther
