@@ -212,7 +212,8 @@ func (f *thawedRelease) assertResults(situation string, want map[string]string, 
 }
 
 func (f *thawedRelease) assertUsageRecords() {
-	for file, want := range map[string][]string{"single-1.txt": {"valid"}, "single-2.txt": {"invalid"}, "single-3.txt": nil} {
+	wantByFile := map[string][]string{"single-1.txt": {"valid"}, "single-2.txt": {"invalid"}, "single-3.txt": nil}
+	for file, want := range wantByFile {
 		var page struct{ Uses []struct{ Result string } }
 		output := f.run(cli.ExitOK, "issuer uses -o json --token-file officer.token "+file)
 		trusttest.Must(0, json.Unmarshal([]byte(output), &page))

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
@@ -346,5 +347,25 @@ func TestCheckCorrection(t *testing.T) {
 				t.Errorf("CheckCorrection() = %v, want accepted: %t", err, c.accepted)
 			}
 		})
+	}
+}
+
+func TestABackdatedSuspensionReplacesAStopMark(t *testing.T) {
+	key := statement.LicenceKeySubject(trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), 1))), issuer, "", "17")
+	log := new(fakeLog)
+	mark := changedTo(statuslog.StatusOther, "sync:by-person")
+	mark.Subject = key
+	log.appendEvents("", mark)
+
+	suspension := statement.Statement{LinkedLicence: &key}
+	suspension.Event = statuslog.Event{Kind: statuslog.KindFile, Status: statuslog.StatusSuspended, Effective: lastYear}
+	events, _, err := statement.Expand([]statement.Statement{suspension}, log, start)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	log.appendEvents("", events[1:]...)
+	if state := log.fold(statuslog.KindCredential, key); state.Status != statuslog.StatusSuspended {
+		t.Errorf("the key is %s, want suspended, which its file can lift", state.Status)
 	}
 }

@@ -50,6 +50,10 @@ const (
 var ErrDatedCopyInBulk = trust.Refuse(trust.Contradiction,
 	"another file of this licence states its own expiry date, and a date for this file would apply to both; to set that date, affirm this file by itself")
 
+// ErrExpiryWhileStopped is returned for a new expiry date of a licence that has to be reinstated first.
+var ErrExpiryWhileStopped = trust.Refuse(trust.Contradiction,
+	"the licence is not in force, so its expiry date was not changed; reinstate it first")
+
 // OwnExpiry returns the earliest expiry date that cred states for its licence, statuslog.NoExpiry if
 // it states that the licence is permanent, and otherwise zero. See rule V10 of docs/spec.md.
 func OwnExpiry(cred *credential.Credential) trust.Time {
@@ -89,7 +93,8 @@ func earlierExpiry(a, b trust.Time) trust.Time { return min(cmp.Or(a, b), cmp.Or
 // date is not copied to the log, where it would also end a renewal that has the same identifier.
 //
 // Refusals, with the code trust.Contradiction: ErrMissingFromTable, ErrUnlistedInBulk,
-// ErrExpiryRequired, ErrDatedCopyInBulk, ErrDoubtInBulk and ErrExpiryInTable. Others come from Expand.
+// ErrExpiryRequired, ErrDatedCopyInBulk, ErrDoubtInBulk, ErrExpiryInTable and ErrExpiryWhileStopped. Others
+// come from Expand.
 func (a Affirmation) List(licence Licence, log Log, now trust.Time) (listing Listing, _ error) {
 	events, warnings, err := Expand([]Statement{licence.Issuance}, log, now)
 	if err != nil {
@@ -100,17 +105,35 @@ func (a Affirmation) List(licence Licence, log Log, now trust.Time) (listing Lis
 	listing.Events = events[1:]
 	listing.Warnings = slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { return w == WarnDoubtRemains })
 
+	// A report of a missing row is the first event of its version, and so hides a doubt from Expand.
+	isInDoubt := slices.Contains(warnings, WarnDoubtRemains)
+	if isOnlyMissingFromTable(state) && startsAsMissing(licence.History) {
+		doubtSource, err := FindDoubtSource(licence.Issuance.Identifier, newLookupFunc(log))
+		if err != nil {
+			return Listing{}, err
+		}
+
+		if isInDoubt = doubtSource.Version > 0; isInDoubt {
+			listing.Events = nil
+		}
+	}
+
 	// Expand pins a new version exactly if that version may have its first event.
 	isPin := func(e statuslog.Event) bool { return e == *PinEvent(licence.Subject, statuslog.State{}) }
 	isNewVersion := state.Entry == nil && LicenceVersion(licence.Issuance.Identifier) > 1
 	switch {
-	case slices.Contains(warnings, WarnDoubtRemains):
+	case isInDoubt:
 		listing.Obstacle = WarnDoubtRemains
 		return listing, nil
 	case isNewVersion && !slices.ContainsFunc(listing.Events, isPin):
 		listing.Obstacle = WarnNotStarted
 		return listing, nil
 	case isAdverse(state.Status) && !isOnlyMissingFromTable(state):
+		givesNewDate := !a.InBulk && !a.ExpiresAt.IsZero() && a.ExpiresAt != state.StatedExpiry()
+		if givesNewDate && !state.IsFinal {
+			return Listing{}, ErrExpiryWhileStopped
+		}
+
 		listing.Warnings = append(listing.Warnings, WarnStatusRemains)
 		return listing, nil
 	case IsUnstated(state) && a.HasSource && !a.IsAbsentFromTables:
@@ -146,6 +169,11 @@ func (a Affirmation) List(licence Licence, log Log, now trust.Time) (listing Lis
 // has found no row.
 func isOnlyMissingFromTable(state statuslog.State) bool {
 	return isMissingRowReport(state) && !state.HasSeveralCauses
+}
+
+// startsAsMissing reports whether the first event about a licence is a connector's report that its row has gone.
+func startsAsMissing(history []statuslog.Entry) bool {
+	return len(history) > 0 && isMissingRowReport(statuslog.Fold(history[:1], math.MaxInt64))
 }
 
 // resolveLicenceExpiry returns the expiry date that the affirmation writes to the log, or zero for none.
@@ -208,10 +236,11 @@ func (a Affirmation) licenceEvents(
 ) (events []statuslog.Event, _ error) {
 	isMissing := isMissingRowReport(state)
 	addsMark := a.IsAbsentFromTables && !IsMarkedUnlisted(licence.History)
+	wasInTable := slices.ContainsFunc(licence.History, isValidInTable) || startsAsMissing(licence.History)
 	switch {
 	case isMissing && !a.IsAbsentFromTables:
 		return nil, ErrMissingFromTable
-	case addsMark && a.InBulk && slices.ContainsFunc(licence.History, isValidInTable):
+	case addsMark && a.InBulk && wasInTable:
 		return nil, ErrUnlistedInBulk
 	}
 

@@ -156,13 +156,13 @@ func TestList(t *testing.T) {
 			statement.ErrDatedCopyInBulk,
 		},
 
-		{"a suspended licence", history{suspension}, given{ExpiresAt: nextYear}, "suspended", nil},
+		{"a suspended licence", history{suspension}, given{ExpiresAt: nextYear, InBulk: true}, "suspended", nil},
 		{
 			"a suspended licence is renewed",
 			history{listed(lastYear, ""), suspension},
 			given{ExpiresAt: nextYear, IsAbsentFromTables: true},
-			"suspended",
-			nil,
+			"",
+			statement.ErrExpiryWhileStopped,
 		},
 		{"a revoked licence", history{changedTo(statuslog.StatusRevoked, "")}, given{InBulk: true}, "revoked", nil},
 
@@ -220,9 +220,16 @@ func TestList(t *testing.T) {
 		{
 			"a report hides a suspension",
 			history{suspension, missing},
-			given{IsAbsentFromTables: true, ExpiresAt: nextYear},
+			given{IsAbsentFromTables: true, FileExpiresAt: nextYear},
 			"other",
 			nil,
+		},
+		{
+			"a row that was dropped before its listing, in a folder",
+			history{missing},
+			given{IsAbsentFromTables: true, FileExpiresAt: nextYear, InBulk: true},
+			"",
+			statement.ErrUnlistedInBulk,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -302,6 +309,17 @@ func TestListANewVersion(t *testing.T) {
 		if listing.Obstacle != test.wantObstacle {
 			t.Errorf("%s: Obstacle = %q, want %q", test.name, listing.Obstacle, test.wantObstacle)
 		}
+	}
+}
+
+func TestAMissingRowHidesNoDoubt(t *testing.T) {
+	log := new(fakeLog)
+	log.appendEvents("1", changedTo(statuslog.StatusRevoked, ""))
+	log.appendEvents("2", changedTo(statuslog.StatusOther, "sync:missing"))
+	terms := statement.Affirmation{FileExpiresAt: nextYear, IsAbsentFromTables: true}
+	listing, err := terms.List(log.licence("2"), log, start)
+	if err != nil || listing.Obstacle != statement.WarnDoubtRemains || len(listing.Events) > 0 {
+		t.Errorf("List() = %+v, %v; want no events, and a warning about the doubt", listing, err)
 	}
 }
 

@@ -208,6 +208,7 @@ func (s *sender) listIssuedCode(ctx context.Context, issuance statement.Statemen
 	terms := statement.Affirmation{FileExpiresAt: statement.OwnExpiry(cred), HasSource: s.authorityProfile.Interval > 0}
 	isLaterVersion := statement.LicenceVersion(issuance.Identifier) > 1
 	if terms.HasSource && !isLaterVersion {
+		s.notices.Printf("the code is indeterminate until the connector has read its licence's row\n")
 		return nil
 	}
 
