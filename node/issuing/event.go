@@ -82,7 +82,7 @@ func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event 
 		// reorder the event.
 		event.Effective = *requestEvent.Effective
 		if event.Effective.IsZero() {
-			return event, errors.New("the \"effective\" time is before 1970-01-02; omit it if there is no effective date")
+			return event, errors.New("the \"effective\" time is before 1970-01-02; use 1970-01-02T00:00:00Z for a listing, or omit it for a change that takes effect now")
 		}
 	}
 

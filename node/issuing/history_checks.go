@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -77,6 +78,7 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 		subject trust.Subject
 	}
 	historyLengths := map[historyKey]int{} // of the subjects with an event that is not final
+	var refusedIndexes []int
 	for i := range events {
 		e := &events[i]
 		if _, isTracked := historyLengths[historyKey{e.Kind, e.Subject}]; isTracked || !isSubjectToHistoryLimit(*e) {
@@ -89,9 +91,17 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 		}
 
 		historyLengths[historyKey{e.Kind, e.Subject}] = statuslog.HistoryLength(entries)
+		if wastesHistory(e, entries) {
+			refusedIndexes = append(refusedIndexes, i)
+		}
 	}
 
-	var refusedIndexes []int
+	if refusedIndexes != nil {
+		return newTooManyEventsProblem(refusedIndexes, fmt.Sprintf(
+			"event %d: the licence is listed already, and more repetitions would leave no room for a suspension",
+			refusedIndexes[0]))
+	}
+
 	for i := range events {
 		k := historyKey{events[i].Kind, events[i].Subject}
 		if n, isTracked := historyLengths[k]; n >= statuslog.MaxHistory && isSubjectToHistoryLimit(events[i]) {
@@ -105,12 +115,28 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 		return nil
 	}
 
+	return newTooManyEventsProblem(refusedIndexes, fmt.Sprintf(
+		"event %d: the subject already has %d events, so only a final status is accepted",
+		refusedIndexes[0], statuslog.MaxHistory))
+}
+
+// wastesHistory reports whether e repeats a listing in a history that is half full. A program that lists
+// its licences every night would otherwise fill their histories in two months.
+func wastesHistory(e *statuslog.Event, entries []statuslog.Entry) bool {
+	if !statement.IsListing(e) || statuslog.HistoryLength(entries) < statuslog.MaxHistory/2 {
+		return false
+	}
+
+	last := &entries[len(entries)-1]
+	return !last.Void && statement.IsListing(&last.Event) && last.Expires == e.Expires
+}
+
+func newTooManyEventsProblem(refusedIndexes []int, detail string) error {
 	p := route.NewProblem(
 		http.StatusConflict,
 		CodeTooManyEvents,
 		"A credential has too many events; nothing was appended",
-		fmt.Sprintf("event %d: the subject already has %d events, so only a final status is accepted",
-			refusedIndexes[0], statuslog.MaxHistory),
+		detail,
 	)
 	p.Events = refusedIndexes
 	return p

@@ -3,6 +3,7 @@ package issuing_test
 import (
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"testing"
@@ -32,14 +33,9 @@ func newValidEvents(handle trusttest.Handle, n int) (events []api.Event) {
 	return events
 }
 
-// A credential may have MaxHistory events. One more is refused, unless it is a final status such as
-// a revocation.
-func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
-	w := apitest.SharedWorld(t)
-	server := w.NewServer(t)
-	text, handle := w.OperatedIssuer.Issue()
-	_, other := w.OperatedIssuer.Issue()
-	push := func(key string, events ...api.Event) (status int, p api.Problem) {
+// newEventPusher returns a function that posts events of the operated issuer.
+func newEventPusher(w *apitest.World, server *apitest.TestServer) func(string, ...api.Event) (int, api.Problem) {
+	return func(key string, events ...api.Event) (status int, p api.Problem) {
 		got := server.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",
@@ -53,7 +49,36 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p
 	}
+}
 
+func TestRepeatedListingsLeaveRoomForASuspension(t *testing.T) {
+	w := apitest.SharedWorld(t)
+	push := newEventPusher(w, w.NewServer(t))
+	_, handle := w.OperatedIssuer.Issue()
+	event := newValidEvents(handle, 1)[0]
+	event.Effective = new(statuslog.MinEffectiveTime)
+	var last api.Problem
+	for night := range statuslog.MaxHistory {
+		_, last = push(fmt.Sprint("night-", night), event)
+	}
+
+	if last.Code != issuing.CodeTooManyEvents {
+		t.Errorf("the last listing = %+v, want %s", last, issuing.CodeTooManyEvents)
+	}
+
+	if status, p := push("suspend", api.Event{Handle: event.Handle, Status: "suspended"}); status != http.StatusOK {
+		t.Errorf("a suspension = %d %+v, want 200", status, p)
+	}
+}
+
+// A credential may have MaxHistory events. One more is refused, unless it is a final status such as
+// a revocation.
+func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
+	w := apitest.SharedWorld(t)
+	server := w.NewServer(t)
+	text, handle := w.OperatedIssuer.Issue()
+	_, other := w.OperatedIssuer.Issue()
+	push := newEventPusher(w, server)
 	all := newValidEvents(handle, statuslog.MaxHistory+1)
 	status, p := push("too-many", append(newValidEvents(other, 1), all...)...)
 	if status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
