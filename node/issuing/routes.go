@@ -93,7 +93,7 @@ func (h *Handler) Routes() []route.Route {
 			Handle:        h.handleSubjectKeys,
 			SummaryZH:     "读取索引密钥",
 			SummaryEN:     "Read the province's subject keys",
-			RequiredToken: "authority",
+			RequiredToken: "authority, of a program",
 			Response:      api.SubjectKeys{},
 		},
 		{

@@ -58,7 +58,9 @@ func newIsolatedWorld(t *testing.T) *isolatedWorld {
 
 	tokens := filepath.Join(t.TempDir(), "access.yaml")
 	w := &apitest.World{Province: p, SigningIssuer: p.Issuers[0], OperatedIssuer: p.Issuers[1]}
-	w.SigningIssuerToken = apitest.Must[string](t)(access.AddToken(tokens, "own", w.SigningIssuer.Code))
+	w.SigningIssuerToken = apitest.Must[string](t)(
+		access.AddPrincipal(tokens, access.Principal{Name: "own", Authority: w.SigningIssuer.Code, Machine: true}),
+	)
 	w.OperatedIssuerToken = apitest.Must[string](t)(access.AddToken(tokens, "operated", w.OperatedIssuer.Code))
 	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.OperatedIssuer.Code))
 	w.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(tokens))
@@ -194,6 +196,12 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 			"forbidden",
 		},
 		{"keys without a token", apitest.Request{Path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
+		{
+			"keys for an officer",
+			apitest.Request{Path: "/v1/subject-keys", Token: w.OperatedIssuerToken},
+			http.StatusForbidden,
+			"forbidden",
+		},
 		{
 			"keys, one not held",
 			apitest.Request{Path: "/v1/subject-keys", Token: w.SigningIssuerToken},

@@ -19,6 +19,10 @@ type SealedDocument interface {
 	// passed.
 	CheckSeals(SealTrust) []SealFinding
 
+	// CoversClaims reports whether the licence's identifier and other metadata are as the issuer's
+	// signature states them. The caller verifies that signature.
+	CoversClaims() bool
+
 	// StampedAt returns the time of a trusted timestamp on the issuer's signature, or 0. It calls
 	// its argument only if there is a timestamp.
 	StampedAt(func() SealTrust) trust.Time

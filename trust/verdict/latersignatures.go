@@ -43,9 +43,11 @@ func judgeSignatures(
 	}
 
 	// rejudgeForRange returns v, the verdict on revision, as it would be if that revision's
-	// signature had the range and the tags of laterRevision.
+	// signature had the range, the tags and the signed identifier of laterRevision.
 	rejudgeForRange := func(laterRevision *credential.Credential, revision credential.Credential, v *Verdict) *Verdict {
-		if revision.File == laterRevision.File && revision.Tags == laterRevision.Tags {
+		input := input
+		input.isIdentifierSignedLater = hasUnsignedIdentifier(&revision) && !hasUnsignedIdentifier(laterRevision)
+		if revision.File == laterRevision.File && revision.Tags == laterRevision.Tags && !input.isIdentifierSignedLater {
 			return v
 		}
 

@@ -56,6 +56,18 @@ func licenceOf(cred *credential.Credential, anchor *list.Anchor) *licence {
 	return lic
 }
 
+// hasUnsignedIdentifier reports whether anybody may have written the identifier of cred, which may be
+// nil. Nothing is looked up under such an identifier, or else an edited file would reveal the status of a
+// stranger's licence.
+func hasUnsignedIdentifier(cred *credential.Credential) bool {
+	return cred != nil && cred.Identifier != "" && cred.SealedDocument != nil && !cred.SealedDocument.CoversClaims()
+}
+
+// mayLookUpLicence reports whether the signature under judgement, or a later one, covers the identifier.
+func (j *judgement) mayLookUpLicence() bool {
+	return j.input.isIdentifierSignedLater || !hasUnsignedIdentifier(j.cred)
+}
+
 // A statusLookup holds the kind and subjects of one name under which an authority may have recorded
 // a licence in the status log.
 type statusLookup struct {

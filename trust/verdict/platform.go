@@ -53,6 +53,10 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 		}
 	}
 
+	if !j.mayLookUpLicence() {
+		return chosenAuthorities
+	}
+
 	lookups := licenceOf(j.cred, new(list.Anchor)).statusLookups(p, j.input.SubjectKeys)
 	authoritiesWithStatus, err := j.authoritiesWithEvents(
 		p,

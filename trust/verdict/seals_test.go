@@ -302,7 +302,7 @@ var sealRows = []verdictCase{
 				return f.WithFile(name, append(bytes.Clone(f.Data(name)), ' '))
 			}
 		})
-	}, verdict.Invalid, findingList{verdict.ContentAltered, verdict.StatusNotPublished}},
+	}, verdict.Invalid, findingList{verdict.ContentAltered}},
 	{"a page that no reference covers", func(w *world) {
 		w.useSealedOFD(func(x *ofdOptions) { x.signing.ShouldCover = func(n string) bool { return n == "OFD.xml" } })
 	}, verdict.Indeterminate, findingList{verdict.ContentNotCovered, verdict.StatusNotPublished}},
@@ -328,7 +328,6 @@ var sealRows = []verdictCase{
 	}, verdict.Indeterminate, findingList{
 		verdict.ContentNotCovered,
 		verdict.ContentUndecided,
-		verdict.StatusNotPublished,
 	}},
 	{
 		"an identifier without a type",

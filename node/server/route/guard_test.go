@@ -322,10 +322,11 @@ func TestDispatchAppliesTheOtherRoutesRules(t *testing.T) {
 func TestNotes(t *testing.T) {
 	handle := bytes.Repeat([]byte{0xab}, statuslog.HandleSize)
 	subject := statuslog.HandleSubject(handle)
-	disclosing := &verdict.Verdict{Result: verdict.Valid, Credential: &verdict.Credential{Disclosed: true}}
+	disclosing := &verdict.Verdict{Result: verdict.Valid, Credential: &verdict.Credential{Intact: true, Disclosed: true}}
 	rt := Route{Policy: Anyone, Audit: AuditLookup, Handle: func(c *Call) error {
 		c.Audit.RecordVerdict(&credential.Credential{Handle: handle}, disclosing)
-		c.Audit.RecordVerdict(&credential.Credential{Identifier: "ID"}, &verdict.Verdict{Result: verdict.Invalid})
+		c.Audit.RecordVerdict(&credential.Credential{Identifier: "ID"}, &verdict.Verdict{Subject: subject})
+		c.Audit.RecordVerdict(&credential.Credential{Identifier: "forged"}, &verdict.Verdict{Result: verdict.Invalid})
 		c.Audit.RunQuery(new(query.Query), func() query.Answer { return query.Answer{} })
 		c.Audit.SetRefused(false)
 		c.Audit.SetCallerName("portal", "")
@@ -356,7 +357,7 @@ func TestNotes(t *testing.T) {
 		got = append(got, entry.Who+": "+strings.Join(kinds, " "))
 	}
 
-	want := []string{": subject disclosed", ": identifier", "portal: ticket identifier subject"}
+	want := []string{": subject disclosed", ": identifier subject", ": ", "portal: ticket identifier subject"}
 	if !slices.Equal(got, want) {
 		t.Errorf("entries = %q, want %q", got, want)
 	}

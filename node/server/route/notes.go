@@ -105,7 +105,8 @@ func (a *AuditRecorder) RecordVerdict(cred *credential.Credential, v *verdict.Ve
 	verdictRecorder.entry.Outcome = string(v.Result)
 	verdictRecorder.entry.About = nil
 	subject := v.Subject
-	if cred != nil {
+	isSigned := !subject.IsZero() || (v.Credential != nil && v.Credential.Intact) // a forgery can name any licence
+	if cred != nil && isSigned {
 		verdictRecorder.Note("identifier", cred.Identifier)
 		if subject.IsZero() && len(cred.Handle) == statuslog.HandleSize {
 			subject = statuslog.HandleSubject(cred.Handle)

@@ -85,6 +85,13 @@ func (c *analysis) extendsCoverage(s, previous *signatureState) bool {
 	return coversMore(s, previous) && !coversMore(previous, s)
 }
 
+// CoversClaims implements credential.SealedDocument.
+func (d *sealedDocument) CoversClaims() bool {
+	sig := d.pkg.analysis.signatures[d.issuerIndex()]
+	outcome, isChecked := sig.StepOutcome(sealcheck.StepContent)
+	return isChecked && outcome == sealcheck.Passed && d.pkg.analysis.coversClaims(sig)
+}
+
 // StampedAt implements credential.SealedDocument.
 func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
 	return d.pkg.analysis.signatures[d.issuerIndex()].TrustedTimestamp(getTrust)

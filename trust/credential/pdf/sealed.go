@@ -68,5 +68,8 @@ func (d sealedDocument) Parties(knownCerts []*certs.Certificate) ([]credential.P
 	return sealcheck.Parties(signatures, d.issuerIndex, knownCerts)
 }
 
+// CoversClaims implements credential.SealedDocument. A PDF has no metadata that counts.
+func (sealedDocument) CoversClaims() bool { return true }
+
 // CacheSharedParts implements credential.SealedDocument. PDFs share nothing that is worth keeping.
 func (sealedDocument) CacheSharedParts() {}
