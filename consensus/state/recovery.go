@@ -50,11 +50,12 @@ type recoveryRecord struct {
 // operator's statement that no other province has its data, so the recovery need not wait for any.
 // v is a view of the restored database.
 func MarkRecovering(b *store.Batch, v *registry.View, startedAt trust.Time, reason string, noOtherProvince bool) error {
-	return new(recoveryState).begin(
-		b,
-		registry.Recovery{StartedAt: startedAt, Reason: reason, NoOtherProvince: noOtherProvince},
-		v.Provinces[v.LocalProvince],
-	)
+	status := registry.Recovery{StartedAt: startedAt, Reason: reason, NoOtherProvince: noOtherProvince}
+	if noOtherProvince { // like giving up on the local province, this shows in the report
+		status.SkippedProvinces = []trust.Province{v.LocalProvince}
+	}
+
+	return new(recoveryState).begin(b, status, v.Provinces[v.LocalProvince])
 }
 
 // recoveryState tracks whether the cluster is recovering.

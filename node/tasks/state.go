@@ -160,7 +160,7 @@ func (r *report) checkNodeState(state *api.NodeState, now trust.Time) {
 	if state.Loss != nil {
 		r.addTask(LevelProblem, "loss", state.Loss.String(), advice{
 			WhoOperator,
-			"Run `hutong province publish`, because removed tokens may work again. Read `hutong status loss`, and acknowledge it once the authorities have resent their changes.",
+			"Run `hutong province publish`, because removed tokens may work again. Read `hutong status loss`, and acknowledge it once the authorities have resent their changes. Unless other provinces completed the recovery, the licences of authorities without a connector are indeterminate until then.",
 		})
 	}
 

@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"slices"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -17,7 +19,8 @@ type HeartbeatState struct {
 	// Overdue is true if the authority has sent no heartbeat that counts, or if its latest
 	// heartbeat is older than its interval. Its revocations may then be missing from the log. Time
 	// is measured by the authority's home cluster, so the age of a head never makes an authority
-	// overdue.
+	// overdue. A Log also reports an authority without an interval as overdue while
+	// View.MayHaveLostStatuses is true.
 	Overdue bool
 }
 
@@ -164,7 +167,13 @@ func HeartbeatRunsAt(
 // HeartbeatState returns the heartbeat state of an authority. Unless the authority is overdue, the
 // log has all its changes up to the time of its latest heartbeat.
 func (l *Log) HeartbeatState(authority string) HeartbeatState {
-	return l.view.HeartbeatState(l.Province, authority)
+	state := l.view.HeartbeatState(l.Province, authority)
+	if state.Interval == 0 && l.view.MayHaveLostStatuses(l.Province) {
+		state.Authority = authority
+		state.Overdue = true
+	}
+
+	return state
 }
 
 // HeartbeatsCover reports whether an authority's heartbeats reach back to asOf. They do not cover
@@ -181,5 +190,16 @@ func (l *Log) OverdueAuthorities() (authorities []string) {
 		authorities = append(authorities, heartbeat.Authority)
 	}
 
-	return authorities
+	if !l.view.MayHaveLostStatuses(l.Province) {
+		return authorities
+	}
+
+	for _, anchor := range l.Province.List.Directory() {
+		if len(anchor.CredentialTypes) > 0 && l.HeartbeatState(anchor.Authority).Overdue {
+			authorities = append(authorities, anchor.Authority)
+		}
+	}
+
+	slices.Sort(authorities)
+	return slices.Compact(authorities)
 }

@@ -17,12 +17,25 @@ type Loss struct {
 	UnpublishedSince trust.Time `json:"unpublishedSince"`
 	From             Extent     `json:"from"` // when the recovery began
 	To               Extent     `json:"to"`   // when it ended
-	// provinces that the operator gave up waiting for; they may have more data
+	// provinces that the operator gave up waiting for; they may have more data. The local province
+	// stands for data that no other province has.
 	Without []trust.Province `json:"without,omitzero"`
 	// mirrors that did not report, or did not deliver what they reported
 	Mirrors      []string   `json:"mirrors,omitzero"`
 	Acknowledged trust.Time `json:"acknowledged,omitzero"`
 	By           string     `json:"by,omitzero"` // the operator who acknowledged it
+}
+
+// MayHaveLostStatuses reports whether p is the local province, and its operator has yet to acknowledge a
+// recovery that other provinces did not complete. Authorities without heartbeats may then have stated
+// more than the log has. A complete recovery can lose only the last moments, and does not count.
+func (v *View) MayHaveLostStatuses(p *Province) bool {
+	loss := v.LossReport
+	if loss == nil || !loss.Acknowledged.IsZero() || !p.IsLocal || p.Entry == nil {
+		return false
+	}
+
+	return len(loss.Without) > 0 || loss.To.Epoch != p.Entry.Epoch
 }
 
 // An Extent describes how far the local province's data reaches. Without a head, only Batches may

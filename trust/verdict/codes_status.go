@@ -84,6 +84,9 @@ var (
 		"The issuing authority's heartbeat is overdue, so the credential's current status is unknown.")
 	AuthorityNotLoaded = statusNotReported.addFinding("authority-not-loaded", StepStatus, "签发机关的证照状态尚未全部载入",
 		"The issuing authority has not finished loading the statuses of its credentials.")
+	StatusesMayBeLost = statusNotReported.addFinding("statuses-may-be-lost", StepStatus,
+		"发证省刚完成数据恢复，签发机关的状态变更可能尚未补报",
+		"The issuing province has restored its data, and the authority may not have repeated its latest changes yet.")
 	IdentifierNotLinked = statusNotReported.addFinding("identifier-not-linked", StepStatus,
 		"证照库只返回了本省的证照号码，无法按证照标识查询状态",
 		"The licence store returned only a provincial licence number, so any status recorded under the national identifier could not be looked up.")

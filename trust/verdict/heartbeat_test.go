@@ -33,7 +33,49 @@ var (
 	notLoaded = findingList{verdict.AuthorityNotLoaded}
 )
 
+// afterRecovery makes Shanghai the local province, with a report that nobody has acknowledged. change may
+// alter that report, which is of a recovery that other provinces have completed.
+func afterRecovery(change func(*registry.Loss)) func(*world) {
+	return func(w *world) {
+		adjustView := w.adjustView
+		w.adjustView = func(v *registry.View) {
+			if adjustView != nil {
+				adjustView(v)
+			}
+
+			v.LocalProvince = shanghai
+			v.Provinces[shanghai].IsLocal = true
+			v.Provinces[zhejiang].IsLocal = false
+			v.LossReport = &registry.Loss{To: registry.Extent{Epoch: v.Provinces[shanghai].Entry.Epoch}}
+			change(v.LossReport)
+		}
+	}
+}
+
+func giveUpOnZhejiang(loss *registry.Loss) { loss.Without = []trust.Province{zhejiang} }
+
 var heartbeatRows = []verdictCase{
+	{"a complete recovery", afterRecovery(func(*registry.Loss) {}), verdict.Valid, nil},
+	{
+		"a recovery that gave up on a province",
+		afterRecovery(giveUpOnZhejiang),
+		verdict.Indeterminate,
+		findingList{verdict.StatusesMayBeLost},
+	},
+	{
+		"a recovery that ended with a new epoch",
+		afterRecovery(func(loss *registry.Loss) { loss.To.Epoch-- }),
+		verdict.Indeterminate,
+		findingList{verdict.StatusesMayBeLost},
+	},
+	{"a loss is acknowledged", afterRecovery(func(loss *registry.Loss) {
+		giveUpOnZhejiang(loss)
+		loss.Acknowledged = now
+	}), verdict.Valid, nil},
+	{"a loss does not concern an authority with heartbeats", func(w *world) {
+		w.setHeartbeatAge(0)
+		afterRecovery(giveUpOnZhejiang)(w)
+	}, verdict.Valid, nil},
 	{"at the end of the interval", func(w *world) { w.setHeartbeatAge(60) }, verdict.Valid, nil},
 	{"a second past the interval", func(w *world) { w.setHeartbeatAge(61) }, verdict.Indeterminate, overdue},
 	{"the shortest interval counts", func(w *world) {

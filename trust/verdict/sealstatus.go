@@ -36,7 +36,8 @@ func (j *judgement) judgeSealStatuses(v *Verdict, issuer *signer, issuerCtx sign
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(issuer, seal) {
 			// The authority's report of a lost seal may be missing from the log.
-			if authority != issuer.anchor.Authority && issuerCtx.log.HeartbeatState(authority).Overdue {
+			heartbeat := issuerCtx.log.HeartbeatState(authority)
+			if authority != issuer.anchor.Authority && heartbeat.Interval > 0 && heartbeat.Overdue {
 				v.report(
 					SealStatusOther,
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),

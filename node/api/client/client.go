@@ -373,10 +373,16 @@ func (c *Client) PublishNationalList(ctx context.Context, envelope []byte) (api.
 
 // PublishTrustList submits a trust list. The node must belong to the list's province. A large
 // list or a long status log can take minutes, so the call waits for as long as the node responds to
-// probes.
+// probes. A cluster that has no list yet needs PublishFirstTrustList.
 func (c *Client) PublishTrustList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+	return c.PublishFirstTrustList(ctx, "", envelope)
+}
+
+// PublishFirstTrustList is PublishTrustList with an operator's token.
+func (c *Client) PublishFirstTrustList(ctx context.Context, token string, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
 		path:          "/v1/trust-lists",
+		token:         token,
 		isLongRunning: true,
 		body:          bytes.NewReader(envelope),
 		retry:         retryIdempotent,

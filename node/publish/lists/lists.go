@@ -165,7 +165,21 @@ func (h *Handler) handlePublishNationalList(c *route.Call) error {
 	return c.WriteJSON(api.ListAccepted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
 }
 
+// admitTrustListSender accepts anybody, because a list is signed, unless the cluster has no list. It may then
+// have lost its data, and any copy of a list would make revoked credentials valid.
+func (h *Handler) admitTrustListSender(c *route.Call) error {
+	if p := h.Registry.View().Provinces[h.Province]; p != nil && p.List != nil {
+		return nil
+	}
+
+	return route.OperatorOnly(c)
+}
+
 func (h *Handler) handlePublishTrustList(c *route.Call) error {
+	if err := h.admitTrustListSender(c); err != nil {
+		return err
+	}
+
 	raw, err := c.ReadBody(h.ListBodyQuota, list.MaxBytes)
 	if err != nil {
 		return err

@@ -77,6 +77,7 @@ func (h *Handler) Routes() []route.Route {
 			Handle:            h.handlePublishTrustList,
 			SummaryZH:         "发布省级信任清单",
 			SummaryEN:         "Publish a trust list",
+			RequiredToken:     "operator, for the cluster's first list",
 			RequestMediaTypes: "application/json",
 			Response:          api.ListAccepted{},
 		},

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -125,7 +126,29 @@ func (c *Cluster) PublishNational(ctx context.Context, envelope []byte) error {
 
 // PublishList sends a trust list to the leader. It retries while the cluster is unavailable.
 func (c *Cluster) PublishList(ctx context.Context, envelope []byte) error {
-	return publishToLeader(ctx, c, "a trust list", envelope, (*client.Client).PublishTrustList)
+	err := c.PublishListAs(ctx, "", envelope)
+	if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Status != http.StatusUnauthorized {
+		return err
+	}
+
+	// The first list needs an operator, who then leaves again.
+	const operatorName = "first-list"
+	node := c.Nodes[0]
+	token, err := node.AddOperator(operatorName)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(c.PublishListAs(ctx, token, envelope), node.RemoveAccess(operatorName))
+}
+
+// PublishListAs is PublishList with an operator's token.
+func (c *Cluster) PublishListAs(ctx context.Context, token string, envelope []byte) error {
+	send := func(leader *client.Client, ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+		return leader.PublishFirstTrustList(ctx, token, envelope)
+	}
+
+	return publishToLeader(ctx, c, "a trust list", envelope, send)
 }
 
 func publishToLeader[T any](

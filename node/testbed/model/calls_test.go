@@ -204,7 +204,7 @@ func (p *province) list() *list.Document { return p.Lists[len(p.Lists)-1] }
 // sendList sends n the latest trust list of its province.
 func (w *world) sendList(n *member) {
 	p := n.home
-	if w.write(n, request{route: "POST /v1/trust-lists", body: p.list().Raw}, nil).ok() {
+	if w.write(n, request{route: "POST /v1/trust-lists", token: p.operatorToken, body: p.list().Raw}, nil).ok() {
 		w.acknowledge(n, func(f *model.Fact) bool {
 			return f.Province == p.name() && f.Kind.Record() == model.TrustList
 		})

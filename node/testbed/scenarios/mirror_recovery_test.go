@@ -139,6 +139,12 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
 		}
 
+		// The node knows that it may have lost revocations, until its operator has read the report.
+		w.waitForFinding(w.node, lost, verdict.StatusesMayBeLost)
+		token := trusttest.Must(w.node.AddOperator("reader"))
+		report := trusttest.Must(w.node.Client.LossReport(ctx, token))
+		trusttest.Must(w.node.Client.AcknowledgeLoss(ctx, token, report.Finished))
+
 		// A client of both gets both verdicts right. For good, the mirror reports the conflict but is
 		// not fresh, so the client takes the node's verdict. For lost, the mirror still has the
 		// revocation that the node has lost, and an invalid verdict is final. Each credential gets a

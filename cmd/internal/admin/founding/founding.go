@@ -165,7 +165,12 @@ func (p *Province) PublishTrustList(ctx context.Context, cluster *localnet.Clust
 		return err
 	}
 
-	if err := cluster.PublishList(ctx, signedList.Raw); err != nil {
+	token, err := p.OperatorToken(p.protector)
+	if err != nil {
+		return err
+	}
+
+	if err := cluster.PublishListAs(ctx, token, signedList.Raw); err != nil {
 		return err
 	}
 

@@ -57,6 +57,7 @@ type Nodes struct {
 	AllowAnyProvince bool           // also accept the nodes of other provinces, which have this province's lists
 	MaxWait          time.Duration  // for a leader, and for the nodes to confirm a document
 	ReadToken        func() (string, error)
+	ReadKeyDirToken  func() (string, error) // nil unless the nodes are those of the key directory
 	Display          Display
 }
 

@@ -68,8 +68,13 @@ func (r *run) sendNationalList(nationalList *national.Document) error {
 func (r *run) sendTrustList(trustList *list.Document) error {
 	if r.nodes.TrustListDigestInForce() != trustList.Digest {
 		r.hadNonRenewalWork = true
-		err := r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
-			return r.uploadTrustList(n, trustList)
+		token, err := r.tokenForTrustList()
+		if err != nil {
+			return err
+		}
+
+		err = r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
+			return r.uploadTrustList(n, token, trustList)
 		})
 		if err != nil {
 			return err
@@ -82,9 +87,29 @@ func (r *run) sendTrustList(trustList *list.Document) error {
 	return nil
 }
 
+// tokenForTrustList returns an operator's token if the cluster has no list yet, and otherwise "".
+func (r *run) tokenForTrustList() (string, error) {
+	if !r.nodes.TrustListDigestInForce().IsZero() {
+		return "", nil
+	}
+
+	if r.nodes.ReadKeyDirToken != nil {
+		if token, err := r.nodes.ReadKeyDirToken(); err == nil && token != "" {
+			return token, nil
+		}
+	}
+
+	token, err := r.nodes.ReadToken()
+	if err != nil {
+		return "", fmt.Errorf("a cluster accepts its first trust list only from an operator: %w", err)
+	}
+
+	return token, nil
+}
+
 // uploadTrustList sends trustList and shows the progress. --wait does not apply while the node is
 // working on the list.
-func (r *run) uploadTrustList(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
+func (r *run) uploadTrustList(n *client.Client, token string, trustList *list.Document) (api.ListAccepted, error) {
 	ctx, stop := r.Display.ShowTransfer(r.ctx, Transfer{
 		Name:       phrase.New("sending trust list %d", trustList.Number),
 		TotalBytes: len(trustList.Raw),
@@ -92,5 +117,5 @@ func (r *run) uploadTrustList(n *client.Client, trustList *list.Document) (api.L
 	})
 	defer stop()
 
-	return n.PublishTrustList(ctx, trustList.Raw)
+	return n.PublishFirstTrustList(ctx, token, trustList.Raw)
 }

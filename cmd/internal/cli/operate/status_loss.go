@@ -20,6 +20,8 @@ type lossOutput struct {
 	// LostList is the number of the newest published trust list in the key directory, if the
 	// cluster does not have that list.
 	LostList uint64 `json:"lostList,omitzero"`
+
+	province trust.Province
 }
 
 func (r *statusRunner) showLoss(n *client.Client) error {
@@ -44,7 +46,7 @@ func (r *statusRunner) showLoss(n *client.Client) error {
 			state.Province, keyDir.Code)
 	}
 
-	out := lossOutput{LostList: lostTrustListNumber(keyDir, &state)}
+	out := lossOutput{LostList: lostTrustListNumber(keyDir, &state), province: keyDir.Code}
 	if state.National != nil {
 		out.NationalList = state.National.Sequence
 	}
@@ -137,6 +139,10 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 
 	for _, provinceCode := range o.Without {
+		if provinceCode == o.province {
+			continue
+		}
+
 		cli.PrintHangingIndent(w, 0,
 			"The recovery stopped waiting for %s, which may have changes that are missing here.", provinceCode)
 	}

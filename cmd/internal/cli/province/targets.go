@@ -90,6 +90,10 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*rollou
 		return nil, cli.ErrNoNode
 	}
 
+	if p != nil && *f.tokenFile == "" && fallbackProfile.HasAddresses(strings.Join(addresses, ",")) {
+		nodes.ReadKeyDirToken = func() (string, error) { return p.OperatorToken(cli.KeyServerProtector()) }
+	}
+
 	for _, address := range addresses {
 		nodeProfile := fallbackProfile
 		if activeProfile.HasAddresses(address) {
