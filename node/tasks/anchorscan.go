@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -126,6 +127,7 @@ type anchorScanner struct {
 	lists          listVersions
 	certificates   map[trust.Subject]*watchedCertificate
 	anchorIDsByKey map[trust.KeyID][]string // the anchors that have the key in their path
+	personalIDs    []string                 // see anchorProblems
 
 	log         registry.LogInfo // as of the last complete lookup
 	nextEventAt trust.Time       // when the next event takes effect
@@ -209,6 +211,10 @@ func (s *anchorScanner) indexList(view *registry.View, trustList *list.Indexed) 
 			s.pendingIDs[id] = true
 		}
 
+		if entry.Status != list.Withdrawn && review.CheckNoIdentityNumber(cert) != nil {
+			s.personalIDs = append(s.personalIDs, id)
+		}
+
 		for _, c := range path {
 			key := c.CanonicalKeyID()
 			s.anchorIDsByKey[key] = append(s.anchorIDsByKey[key], id)
@@ -273,6 +279,7 @@ func (s *anchorScanner) findChangedCertificates(ctx context.Context, log *regist
 
 // collectProblems returns the known problems in new slices, in the order of the anchors' IDs.
 func (s *anchorScanner) collectProblems() (all anchorProblems) {
+	all.personalIDs = slices.Sorted(slices.Values(s.personalIDs))
 	for _, id := range slices.Sorted(maps.Keys(s.problemsByID)) {
 		all.stopped = append(all.stopped, s.problemsByID[id].stopped...)
 		all.suspendedIDs = append(all.suspendedIDs, s.problemsByID[id].suspendedIDs...)

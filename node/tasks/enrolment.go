@@ -60,7 +60,7 @@ var expiryRules = []struct{ kind, symptomFormat, remedy string }{
 	{
 		kindSeals,
 		"expiring seal certificates without a successor: %d",
-		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder. Run the command in the key directory, and check each signer before you choose it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`; its earlier licences stay valid.",
+		"Export the list from the console, and ask each authority for its renewed certificate or a file sealed with it. Put these into a folder. Run the command in the key directory, and check each signer before you choose it. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TERM`; its earlier licences stay valid.",
 	},
 	{
 		kindSealMaker,

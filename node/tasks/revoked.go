@@ -19,6 +19,7 @@ const (
 	kindEnded = "ended"
 
 	kindAnchorSuspended = "anchor-suspended"
+	kindIdentityNumber  = "identity-number"
 )
 
 // maxNamesInTask limits the anchors or authorities that a task names. One cause may affect thousands.
@@ -36,6 +37,7 @@ func isOnlyCA(roles []list.Role) bool { return slices.Equal(roles, []list.Role{l
 type anchorProblems struct {
 	stopped          []api.ExpiringCertificate // of the kinds kindRevoked and kindEnded
 	suspendedIDs     []string
+	personalIDs      []string // of the anchors whose certificates have an identity number
 	isCRLUnavailable bool
 	isIncomplete     bool // some anchors could not be judged
 }
@@ -128,11 +130,11 @@ type anchorAdvice struct {
 var operatorAnchorAdvice = anchorAdvice{
 	ended: advice{
 		WhoListSigners,
-		"These certificates were superseded or ended in an orderly way. Ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, run the command in the key directory, and check each signer before you choose it. For a renewal with a new name, use `hutong province anchor import FILE --renews ID`. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TEXT`.",
+		"These certificates were superseded or ended in an orderly way. Ask each authority for its renewed certificate or a file sealed with it. Put these into a folder, run the command in the key directory, and check each signer before you choose it. For a renewal with a new name, use `hutong province anchor import FILE --renews ID`. If a seal is no longer used, withdraw it with `hutong province anchor change ID --withdraw --reason TERM`.",
 	},
 	revoked: advice{
 		WhoListSigners,
-		"Ask each authority why. Unless its CA lifts a hold, it needs a certificate for a new key. Enrol that with the command, and then run `hutong province anchor change ID --withdraw --reason TEXT`, with --compromised-since and --last-trusted after a theft. If the CA gave no reason, the authority restores its earlier licences by affirming its archive. An anchor that the console's details show as ended needs only its renewal.",
+		"Ask each authority why. Unless its CA lifts a hold, it needs a certificate for a new key. Enrol that with the command, and then run `hutong province anchor change ID --withdraw --reason TERM`, with --compromised-since and --last-trusted after a theft. If the CA gave no reason, the authority restores its earlier licences by affirming its archive. An anchor that the console's details show as ended needs only its renewal.",
 	},
 	suspended: advice{
 		WhoListSigners,
@@ -176,6 +178,15 @@ func (r *report) checkAnchors(problems anchorProblems, remedies anchorAdvice) {
 			count, joinFirstNames(names))
 		task := r.addTask(LevelProblem, kindRevoked, symptom, remedy)
 		task.Command = remedies.command
+	}
+
+	if ids := problems.personalIDs; len(ids) > 0 {
+		symptom := fmt.Sprintf("anchors whose certificate shows a person's identity number to the whole country: %d, including %s",
+			len(ids), joinFirstNames(ids))
+		r.addTask(LevelWarning, kindIdentityNumber, symptom, advice{
+			WhoListSigners,
+			"Tell your data protection staff. Ask each authority for a certificate in the name of the organization or of a job title, and enrol it. Then run `hutong province anchor change ID --withdraw --reason 已更换密钥`, which ends this task. The certificate stays in the list, so that its earlier licences stay valid.",
+		})
 	}
 
 	if ids := problems.suspendedIDs; len(ids) > 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -74,6 +75,23 @@ func TestSuspendedAnchorBecomesATask(t *testing.T) {
 		authorities := f.Provinces[home].Authorities
 		assertTaskKinds(t, f, officerPath, authorities[0].Token, "anchor-suspended")
 		assertTaskKinds(t, f, officerPath, authorities[1].Token)
+	})
+}
+
+func TestListedIdentityNumberBecomesATask(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		province := f.Provinces[home]
+		employee := province.CA.Certify(
+			certs.Template{CommonName: "041@011010519491231002X@张三@00000001"},
+			province.Authorities[0].StatusKey.Public(),
+		)
+		province.NewAnchors = append(province.NewAnchors, trusttest.Anchor("employee", province.Authorities[0].Code, employee))
+		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
+		time.Sleep(time.Minute)
+
+		assertTaskKinds(t, f, doctorPath, "", "identity-number")
 	})
 }
 

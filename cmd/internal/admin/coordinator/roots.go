@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // minFingerprintDigits is the minimum number of hexadecimal digits needed to select a root.
@@ -25,6 +26,10 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	}
 
 	for _, cert := range roots {
+		if err := review.CheckNoIdentityNumber(cert); err != nil {
+			return nil, err
+		}
+
 		if !cert.IsCA {
 			return nil, trust.Refuse(trust.Malformed,
 				"%q is not a CA certificate; to admit a single signer, use `hutong national root add --single`",
@@ -56,6 +61,8 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 	case len(certificates) != 1 || certificates[0].IsCA:
 		return nil, trust.Refuse(trust.Malformed,
 			"--single requires a file with exactly one certificate, which must not be a CA certificate")
+	case review.CheckNoIdentityNumber(certificates[0]) != nil:
+		return nil, review.ErrIdentityNumber
 	case !certificates[0].CanVerify(certs.SM2) && !certificates[0].CanVerify(certs.RS256):
 		return nil, trust.Refuse(trust.Malformed,
 			"%q has an unsupported key (%s), must be SM2, or RSA with at least 2048 bits",

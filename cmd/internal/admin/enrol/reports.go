@@ -93,7 +93,7 @@ func (b *rowBuilder) reviewTheft(row *Row, reports *signerReports) {
 
 	entry, isRevoked := b.keyDir.NationalList.Revocation(row.Certificate)
 	if (isRevoked && entry.ReportsCompromise()) || reports.hasTheftOf(row.Certificate, keyOwners) {
-		row.addCaution("this certificate is revoked as stolen, but its key is listed, so forgeries that carry the listed certificate may be valid; ask the authority when the key was stolen, run `hutong province anchor change %s --withdraw --compromised-since TIME --last-trusted POSITION --reason TEXT`, and publish",
+		row.addCaution("this certificate is revoked as stolen, but its key is listed, so forgeries that carry the listed certificate may be valid; ask the authority when the key was stolen, run `hutong province anchor change %s --withdraw --compromised-since TIME --last-trusted POSITION --reason TERM`, and publish",
 			keyOwners[len(keyOwners)-1].ID)
 		row.Alerts = append(row.Alerts, row.Cautions[len(row.Cautions)-1])
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -173,13 +174,14 @@ func assertContains(t *testing.T, text, want string) {
 // Routine renewals of a listed issuer and seal maker are imported by default, once, and on the old
 // anchors' terms. With changed terms, the summary no longer calls the certificate a renewal.
 func TestSuccessorsInheritAllTerms(t *testing.T) {
-	w := newRenewalWorld(t, noCodeInCertificate)
+	w := newRenewalWorld(t, bureauCode)
 	oldList := must(w.province.TrustList.DraftList(now()))
 	want := *w.province.TrustList.Draft.AnchorsOf(bureauCode)[0]
 	next := w.ca.Issue(t, w.renewalTemplate())
 	w.addSampleSignedBy(next)
 	makerTemplate := w.renewalTemplate()
 	makerTemplate.CommonName = "制章系统"
+	makerTemplate.OrganizationCode = ""
 	w.addSampleCertificate(w.recertifySameKey(w.maker, makerTemplate))
 
 	// Neither an orderly replacement nor a loss before the old certificate is an obstacle.
@@ -556,4 +558,30 @@ func TestListedSuccessorCatchesUpWithConsent(t *testing.T) {
 
 	_, rows = w.discover()
 	assertEqual(t, "remarks of a second discovery", remarks(rows[0]), "")
+}
+
+func TestANamesakeIsNotProposed(t *testing.T) {
+	w := newRenewalWorld(t, noCodeInCertificate)
+	w.addSampleSignedBy(w.ca.Issue(t, w.renewalTemplate()))
+	_, rows := w.discover()
+	assertEqual(t, "consent", rows[0].HasConsent, false)
+	assertContains(t, remarks(rows[0]), "namesake")
+}
+
+func TestACertificateWithAnIdentityNumberIsNotEnrolled(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	template := w.renewalTemplate()
+	template.CommonName = "041@011010519491231002X@张三@00000001"
+	for _, role := range []list.Role{list.RoleIssuer, list.RoleSealMaker, list.RoleTimestamp} {
+		spec := province.AnchorSpec{ID: "employee", Name: "示例局", Authority: bureauCode}
+		spec.Certificate = w.ca.Issue(t, template).Certificate
+		spec.Roles = []list.Role{role}
+		spec.Formats = []string{"PDF"}
+		spec.StatusSigner = list.SignerOperator
+		spec.Force = true
+		_, err := w.province.TrustList.ImportAnchor(spec.Certificate.Raw, spec, now())
+		if !errors.Is(err, review.ErrIdentityNumber) {
+			t.Errorf("ImportAnchor(%s) = %v, want ErrIdentityNumber", role, err)
+		}
+	}
 }

@@ -467,7 +467,7 @@ func TestProposalForOneCertificate(t *testing.T) {
 			maker := w.issue(w.ca, "制章系统", "")
 			w.addLicence(licence{signer: w.bureau, authority: bureauCode, maker: maker})
 			return maker
-		}, nil, true},
+		}, []string{"namesake"}, false},
 		{"an expired renewal", func(w *renewalWorld) identity {
 			template := w.renewalTemplate()
 			template.NotAfter = daysFromNow(-1)
@@ -562,7 +562,7 @@ func TestRepeatedCertificatesGetOneRow(t *testing.T) {
 	w.writeSample("copy.cer", bare.Certificate.Raw)
 
 	_, rows := w.discover()
-	assertEqual(t, "rows", namesOf(rows), []string{"税务局", "CA", "示例局", "制章系统"})
+	assertEqual(t, "rows", namesOf(rows), []string{"示例局", "税务局", "CA", "制章系统"})
 	assertEqual(t, "needs", namesOf(w.rowOf(rows, renewed).Needs), []string{"CA", "制章系统"})
 	assertEqual(t, "samples", w.rowOf(rows, renewed).SampleCount, 2)
 }

@@ -1,0 +1,41 @@
+package review_test
+
+import (
+	"errors"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+	"github.com/hutong-project/hutong/trust/registry/review"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestCheckNoIdentityNumber(t *testing.T) {
+	const number = "11010519491231002X" // the example in GB 11643
+	bmpText := trusttest.Must(unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().Bytes([]byte(number)))
+	const bmpStringTag = 30
+	for name, test := range map[string]struct {
+		element []byte
+		want    error
+	}{
+		"in a name":              {der.IA5String("041@" + number + "@Zhang@00000001"), review.ErrIdentityNumber},
+		"after a type of number": {der.IA5String("041@0" + number + "@Zhang"), review.ErrIdentityNumber},
+		"in lower case":          {der.IA5String("11010519491231002x"), review.ErrIdentityNumber},
+		"in full width":          {der.IA5String("１１０１０５１９４９１２３１００２Ｘ"), review.ErrIdentityNumber},
+		"in a BMPString":         {der.Element(bmpStringTag, bmpText), review.ErrIdentityNumber},
+		"in an extension":        {der.OctetString(der.Set(der.Tagged(0, der.IA5String(number)))), review.ErrIdentityNumber},
+		"as a bare extension":    {der.OctetString([]byte(number)), review.ErrIdentityNumber},
+		"after a credit code":    {der.IA5String("113100000024200840@" + number), review.ErrIdentityNumber},
+		"a wrong check digit":    {der.IA5String("110105194912310021"), nil},
+		"a credit code":          {der.IA5String("11310000002420084Y"), nil},
+		"a long serial number":   {der.IA5String("7700" + number), nil},
+	} {
+		// The tags of the sequences are the digit 0.
+		cert := &certs.Certificate{Raw: der.Sequence(der.Sequence(), test.element, der.Sequence())}
+		if err := review.CheckNoIdentityNumber(cert); !errors.Is(err, test.want) {
+			t.Errorf("%s: CheckNoIdentityNumber() = %v, want %v", name, err, test.want)
+		}
+	}
+}
