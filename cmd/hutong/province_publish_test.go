@@ -19,7 +19,7 @@ const (
 	publishDraft          = "publish --dir sh --yes"
 	withFirstKey          = " --key sh/keys/list-1.pem"
 	withSecondKey         = " --key sh/keys/list-2.pem"
-	withdrawPoliceInDraft = "anchor change --dir sh police --withdraw --reason stolen --compromised-since 2026-01-01 --last-trusted 0"
+	withdrawPoliceInDraft = "anchor change --dir sh police --withdraw --reason 密钥失窃 --compromised-since 2026-01-01 --last-trusted 0"
 	addWangToDraft        = "access add --dir sh wang --authority " + policeCode
 )
 

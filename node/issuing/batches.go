@@ -62,7 +62,7 @@ func (h *Handler) handlePushBatch(c *route.Call) error {
 	resp.Warnings = change.warnings
 	resp.RemarksDropped = change.droppedRemarks
 	if resp.RemarksDropped != nil {
-		c.Log.Warn("recorded events without their remarks, which contained personal data",
+		c.Log.Warn("recorded events without their remarks, which were not fixed terms",
 			"authority", receipt.Authority, "position", receipt.Position, "events", len(resp.RemarksDropped))
 		resp.Warnings = append(resp.Warnings, translateWarnings(c, []string{warnRemarksDropped})...)
 	}

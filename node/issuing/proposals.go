@@ -48,10 +48,6 @@ func (h *Handler) handlePropose(c *route.Call) error {
 		return err
 	}
 
-	if err := checkRemarks(change.explicitEvents); err != nil {
-		return err
-	}
-
 	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector of release
 	// 1.0 is exempt, because it withholds the heartbeat itself when it must. The exemption travels in
 	// the command, so replicas of every release apply it alike.
@@ -59,7 +55,7 @@ func (h *Handler) handlePropose(c *route.Call) error {
 		proposal.Officer.IsMachine = false
 	}
 
-	proposal.Events = change.expandedEvents
+	proposal.Events, _ = statement.WithoutFreeText(change.expandedEvents)
 	proposal.IdempotencyKey = change.idempotencyKey
 	if proposal.IdempotencyKey == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKeyHeader)

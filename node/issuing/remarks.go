@@ -2,7 +2,6 @@ package issuing
 
 import (
 	"context"
-	"slices"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -12,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// These checks keep personal data out of the log; see statement.CheckRemarks. They run before a
+// These checks keep free text out of the log; see statement.CheckRemarks. They run before a
 // request reaches the cluster, because the state machine must accept what earlier releases accept.
 
-const warnRemarksDropped = "a reason or source status code contained personal data (an identity number or a mobile number), so its event was recorded without that text; write only a term such as 停业, or the number of the decision"
+const warnRemarksDropped = "a reason or source status code is not one of the fixed terms, so its event was recorded without that text"
 
 // checkRemarks refuses events that must not be published.
 func checkRemarks(events []statuslog.Event) error {
@@ -51,8 +50,8 @@ func (h *Handler) checkSignedRemarks(ctx context.Context, batch *statuslog.Signe
 }
 
 // appendWithoutRemarks appends a change without the texts that must not be published, and notes
-// their indexes in the change. A refusal would hold back the revocations of a program that cannot
-// leave them out, such as a connector of release 1.2.
+// their indexes in the change. A refusal would hold back the revocations of a program that does not
+// know the terms.
 func (h *Handler) appendWithoutRemarks(ctx context.Context, change *statusChange) (consensus.Receipt, error) {
 	for i := range change.explicitEvents {
 		if statement.CheckRemarks(&change.explicitEvents[i]) != nil {
@@ -60,8 +59,7 @@ func (h *Handler) appendWithoutRemarks(ctx context.Context, change *statusChange
 		}
 	}
 
-	events := slices.Clone(change.expandedEvents)
-	hasDropped := statement.DropPersonalRemarks(events)
+	events, hasDropped := statement.WithoutFreeText(change.expandedEvents)
 	receipt, appendErr := h.appendEvents(ctx, change, events)
 	refusal, refused := trust.AsRefusal(appendErr)
 	if !hasDropped || !refused || refusal.Code != trust.KeyReused {

@@ -67,7 +67,7 @@ func assertRemarkRefused(t *testing.T, resp *httptest.ResponseRecorder) {
 func TestJSONEventsLosePersonalRemarks(t *testing.T) {
 	w := newRemarkWorld(t)
 	events := []api.Event{
-		api.EventFromLog(new(revocationWithRemarks(1, "示例〔2026〕第000123号", "07"))),
+		api.EventFromLog(new(revocationWithRemarks(1, "违法", "sync:missing"))),
 		api.EventFromLog(new(revocationWithRemarks(2, personalRemark, "sync:吊销"))),
 		api.EventFromLog(new(revocationWithRemarks(3, "停业", "sync@drugs:13800138000"))),
 	}
@@ -92,7 +92,7 @@ func TestJSONEventsLosePersonalRemarks(t *testing.T) {
 		}
 	}
 
-	if want := []string{"示例〔2026〕第000123号|07", "|sync:吊销", "停业|sync@drugs"}; !slices.Equal(got, want) {
+	if want := []string{"违法|sync:missing", "|sync", "停业|sync@drugs"}; !slices.Equal(got, want) {
 		t.Errorf("remarks in the log = %q, want %q", got, want)
 	}
 }
@@ -138,7 +138,7 @@ func TestSignedBatchWithPersonalRemark(t *testing.T) {
 	}
 }
 
-func TestPreviewAndProposalRefusePersonalRemarks(t *testing.T) {
+func TestPreviewsAndProposalsWithFreeText(t *testing.T) {
 	w := newRemarkWorld(t)
 	event := revocationWithRemarks(1, personalRemark, "")
 
@@ -148,9 +148,14 @@ func TestPreviewAndProposalRefusePersonalRemarks(t *testing.T) {
 		t.Errorf("Fault = %q, want advice on the reason", previews[0].Fault)
 	}
 
-	assertRemarkRefused(t, w.postEvents("/v1/status-proposals", "key", api.EventFromLog(&event)))
+	var opened api.Proposal
+	apitest.ReadJSON(t, w.postEvents("/v1/status-proposals", "key", api.EventFromLog(&event)), &opened)
+	if len(opened.Events) != 1 || opened.Events[0].Reason != "" {
+		t.Errorf("proposed events = %+v, want one without a reason", opened.Events)
+	}
 
 	// An earlier release has opened the proposal.
+	event.Subject = trust.Subject{2}
 	proposal := &state.OpenProposal{
 		Authority:      w.OperatedIssuer.Code,
 		Officer:        state.Officer{Name: "li"},

@@ -44,7 +44,7 @@ func TestWhoMayRead(t *testing.T) {
 		want        int
 	}{
 		{defaultFollowers, "127.0.0.1", "", http.StatusOK},
-		{defaultFollowers, "10.1.2.3", "", http.StatusOK},
+		{defaultFollowers, "10.1.2.3", "", http.StatusUnauthorized},
 		{defaultFollowers, "192.0.2.1", "", http.StatusUnauthorized},
 		{defaultFollowers, "192.0.2.1", "wrong", http.StatusUnauthorized},
 		{defaultFollowers, "192.0.2.1", w.SigningIssuerToken, http.StatusOK},
@@ -73,10 +73,10 @@ func TestWhoMayRead(t *testing.T) {
 	}
 }
 
-// Private addresses may read the mirror files without a token. A forwarded request may do so only
-// if a trusted proxy names a private client in X-Forwarded-For.
+// The listed addresses may read the mirror files without a token. A forwarded request may do so only
+// if a trusted proxy names such a client in X-Forwarded-For.
 func TestAnUnknownProxyOpensNothing(t *testing.T) {
-	f := startServerForFollowers(t, apitest.SharedWorld(t), defaultFollowers)
+	f := startServerForFollowers(t, apitest.SharedWorld(t), &[]string{"10.0.0.0/8"})
 	trusted := access.TrustedProxies{netip.MustParsePrefix("10.0.0.1/32")}
 	for _, test := range []struct {
 		from, header, value string

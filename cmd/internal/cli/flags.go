@@ -39,7 +39,7 @@ func RequireExactlyOne(c *cobra.Command, flags ...string) {
 const OperatorTokenUsage = "an operator's access token"
 
 // PublicReasonUsage is the help text of a --reason that is published in the status log or a signed list.
-const PublicReasonUsage = "reason for the change; it is public and cannot be erased, so do not include personal data"
+const PublicReasonUsage = "reason for the change, which is public: one of the fixed terms, such as 违法, 停业, 机构撤销 or 其他"
 
 // TokenFlag adds --token-file and the LoginFlags. tokenDescription appears in the help. Pass the
 // result to ReadToken.

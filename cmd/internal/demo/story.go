@@ -464,7 +464,7 @@ func (s *story) playIssuerWithdrawal(ctx context.Context) error {
 
 	withdrawnAt := now()
 	start := time.Now()
-	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: withdrawnAt, Reason: "demo"}
+	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: withdrawnAt, Reason: "演练"}
 	if _, err := home.TrustList.ChangeAnchorStatus(home.mainIssuer.ID, change, withdrawnAt); err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ type Row struct {
 	HasExplicitSubject bool
 
 	SuccessorIdentifier string // an identifier whose subject the node must supply; may be empty
+	HadFreeText         bool   // a remark was left out of Event
 
 	Err           error  // why the row is rejected, or nil
 	InvalidColumn string // the heading of the cell that caused Err; may be empty
@@ -116,12 +117,7 @@ func (r *Row) parse(record sheet.Row) (column string, err error) {
 
 	r.Event.Reason = record.Text("reason")
 	r.Event.SourceStatusCode = record.Text("sourceStatusCode")
-	if err := statement.CheckRemarks(&r.Event); errors.Is(err, statement.ErrPersonalReason) {
-		return "reason", err
-	} else if err != nil {
-		return "sourceStatusCode", err
-	}
-
+	r.HadFreeText = statement.DropFreeText(&r.Event)
 	if r.Event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
 		return "status", errors.New("unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred")
 	}

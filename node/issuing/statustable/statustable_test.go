@@ -15,8 +15,6 @@ func TestRead(t *testing.T) {
 		"unknown column":    {"identifier,status,corrects\nA,revoked,1", "column 3"},
 		"old column name":   {"identifier,status,sourceCode\nA,revoked,1", "column 3"},
 		"valid":             {"identifier,status\nA,valid", "cannot reinstate"},
-		"personal reason":   {"identifier,status,reason\nA,revoked,13800138000", "reason contains personal data"},
-		"personal code":     {"identifier,status,源状态码\nA,revoked,13800138000", "code contains personal data"},
 		"empty status":      {"identifier,status\nA,", "unknown status"},
 		"two names":         {"identifier,handle,status\nA," + subject[:32] + ",revoked", "exactly one"},
 		"missing kind":      {"subject,status\n" + subject + ",revoked", "exactly one"},
@@ -56,4 +54,19 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestFreeTextIsLeftOut(t *testing.T) {
+	rows, err := Read([]byte("identifier,status,reason,源状态码\nA,revoked,张三,李四\nB,revoked,停业,"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if r := rows[0]; r.Err != nil || !r.HadFreeText || r.Event.Reason+r.Event.SourceStatusCode != "" {
+		t.Errorf("the row with names = %+v, want it without them", r)
+	}
+
+	if r := rows[1]; r.HadFreeText || r.Event.Reason != "停业" {
+		t.Errorf("the row with a term = %+v, want its reason", r)
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -81,6 +82,19 @@ func TestNotesAreNotWarnings(t *testing.T) {
 	want := "const informationalCodes = [" + strings.Join(slices.Compact(codes), ", ") + "];"
 	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), want) {
 		t.Errorf("lib/verdict.js is missing the line %s", want)
+	}
+}
+
+func TestMenuHasTheFixedReasons(t *testing.T) {
+	_, script, _ := strings.Cut(string(trusttest.Must(os.ReadFile("static/issue/labels.js"))), "reasonTerms = [\n")
+	menu, _, _ := strings.Cut(script, "];")
+	var terms []string
+	for _, match := range regexp.MustCompile(`\["(.+?)",`).FindAllStringSubmatch(menu, -1) {
+		terms = append(terms, match[1])
+	}
+
+	if !slices.Equal(terms, statement.Reasons) {
+		t.Errorf("the menu has %q, want %q", terms, statement.Reasons)
 	}
 }
 

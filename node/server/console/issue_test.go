@@ -163,20 +163,9 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	li.Press("向全国发布")
 	li.WaitForText(".messages", "尚未提交")
 	tickPledge(li)
-	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证件号码"} {
-		li.Fill("#reason", reason)
-		li.Press("向全国发布")
-		li.WaitForText(".messages", fault)
-	}
-
-	// This passes the page's own check, so the refusal comes from the node.
-	li.Fill("#reason", "第990000199001010017号")
-	li.Press("向全国发布")
-	li.WaitForText(".messages", "原因中含有个人信息")
-
-	li.AssertScreenAccessibleAndErrorFree("issue-personal-reason")
-	li.Fill("#reason", "违法待处理"+issueMarkup)
+	li.Select("#reason", "查验")
 	li.WaitForText(".says .who", issueMarkup)
+	li.AssertScreenAccessibleAndErrorFree("issue-reason")
 	announced := li.Text(".shown")
 	li.Eval("batches.pass = 0", nil)
 	li.Eval(issueEndSession, nil)
@@ -196,7 +185,7 @@ func (o *issueOffice) suspendDespiteFailures(code string) {
 	waitForIssueScreen(wang, "另一位经办人已作出决定", "overtaken")
 	o.assertBatchCount(1)
 	li.Press("返回证照")
-	li.WaitForText(".story", "违法待处理"+issueMarkup)
+	li.WaitForText(".story", "查验")
 	li.WaitForText(".now .primary", "解除暂扣")
 	li.AssertScreenAccessibleAndErrorFree("issue-suspended")
 }
@@ -205,7 +194,7 @@ func (o *issueOffice) revokeWithApproval(code string) {
 	li := o.li
 	wang := o.wang
 	li.Press("吊销、注销")
-	li.Fill("#reason", "行政处罚决定已生效")
+	li.Select("#reason", "违法")
 	li.AssertScreenAccessibleAndErrorFree("issue-revoke")
 	announced := li.Text(".shown")
 	tickAndPress(li, "提请复核")
@@ -271,8 +260,8 @@ func (o *issueOffice) showCommandsToKeyHolder(foreign string) {
 		status: "revoked",
 		currentEvent: { position: { position: 7, index: 1 } },
 	}, "cancelled"))`, nil)
-	p.Fill("#reason", "on $request")
-	p.WaitForText(".says code", `hutong issuer revoke FILE --status cancelled --corrects 7/1 --reason "on ＄request"`)
+	p.Select("#reason", "申请注销")
+	p.WaitForText(".says code", `hutong issuer revoke FILE --status cancelled --corrects 7/1 --reason 申请注销`)
 	p.WaitFor(`document.querySelectorAll(".says code").length === 1`)
 }
 
@@ -292,7 +281,7 @@ func (o *issueOffice) uploadInvalidRows() {
 		`,注销,"期满,""未延续""",`,
 		",作废,,",
 		"0,吊销,,",
-		",吊销,310101199001011234,",
+		",吊销,310101199001011234,", // the text is left out
 		",吊销,,2026-02-30T00:00:00Z",
 		",吊销,,2999-01-01T00:00:00Z",
 		`,"吊销,,`,
@@ -303,9 +292,9 @@ func (o *issueOffice) uploadInvalidRows() {
 	li.Press("返回首页")
 	li.Press("批量上传")
 	li.Upload("#file", o.writeCSV(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
-	waitForIssueScreen(li, "8 行中有 7 行有误", "upload-faults")
+	waitForIssueScreen(li, "8 行中有 6 行有误", "upload-faults")
 	li.WaitFor(
-		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
+		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,6,7,8,10"`)
 	li.WaitFor(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
 	// 失效 in GBK, which is also valid UTF-8

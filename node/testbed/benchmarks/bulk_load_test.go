@@ -5,7 +5,6 @@ package benchmarks
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -48,7 +47,7 @@ func BenchmarkBulkLoad(b *testing.B) {
 
 				start := time.Now()
 				loadedBytes += origin.load(b, batchCount)
-				rates = append(rates, float64(batchCount*smallBatchSize)/time.Since(start).Seconds())
+				rates = append(rates, float64(batchCount*statuslog.MaxEvents)/time.Since(start).Seconds())
 
 				endLoad()
 				if err := group.Wait(); err != nil {
@@ -88,11 +87,7 @@ func (p *bulkProvince) sentBytes() float64 {
 func (p *bulkProvince) load(b *testing.B, batchCount int) (size float64) {
 	authority := p.authority(loadIssuerIndex)
 	for range batchCount {
-		events := newRevocations(p.writer.reserveHandles(smallBatchSize), smallBatchSize)
-		for i := range events {
-			events[i].Reason = newRandomReason()
-		}
-
+		events := newRevocations(p.writer.reserveHandles(statuslog.MaxEvents), statuslog.MaxEvents)
 		signedBatch := authority.NextBatch(events...)
 		if err := pushPolitely(b.Context(), p.cluster.Nodes[0], authority, signedBatch); err != nil {
 			b.Fatal(err)
@@ -103,17 +98,6 @@ func (p *bulkProvince) load(b *testing.B, batchCount int) (size float64) {
 
 	waitForLog(b, p.cluster, p.federation.Nodes(), func() {})
 	return size
-}
-
-// newRandomReason returns a reason that makes an event about 250 bytes long. It has no long
-// numbers, which a node would reject as personal data.
-func newRandomReason() string {
-	reason := make([]byte, 200)
-	for i := range reason {
-		reason[i] = 'a' + rand.N[byte](26)
-	}
-
-	return string(reason)
 }
 
 // timeRevocations times one revocation after another, at most one per second, until stop is closed.

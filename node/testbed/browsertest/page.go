@@ -165,6 +165,17 @@ func (p *Page) Fill(selector, text string) {
 	p.Eval(fmt.Sprintf(`document.activeElement.select(); document.execCommand("insertText", false, %q)`, text), nil)
 }
 
+// Select chooses the option with this value in the menu that matches selector.
+func (p *Page) Select(selector, value string) {
+	p.t.Helper()
+	p.WaitFor(fmt.Sprintf("document.querySelector(%q)", selector))
+	p.Eval(fmt.Sprintf(`{
+		const menu = document.querySelector(%q);
+		menu.value = %q;
+		["input", "change"].forEach((type) => menu.dispatchEvent(new Event(type, { bubbles: true })));
+	}`, selector, value), nil)
+}
+
 // Upload chooses files, given by absolute path, in the file input that matches selector.
 func (p *Page) Upload(selector string, paths ...string) {
 	p.t.Helper()

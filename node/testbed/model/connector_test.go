@@ -185,6 +185,11 @@ func (t connectorProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 		licences = append(licences, about)
 		facts = append(facts, f)
 		e.Reason = reasonOf(f)
+		if t.tableEvents == nil {
+			t.tableEvents = map[*model.Fact]api.Event{}
+		}
+
+		t.tableEvents[f] = *e
 		indexes = append(indexes, uint32(i))
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 // healTimeout is how long a healed federation may take to agree. It exceeds libp2p's longest backoff.
@@ -193,8 +194,27 @@ func (w *world) describeLag(n *member, s api.NodeState, admitted []*province, lo
 	return ""
 }
 
-// reasonOf is the reason of the event that states f.
-func reasonOf(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
+// reasonOf is the reason of the event that states f. Facts take the terms in turn.
+func reasonOf(f *model.Fact) string { return statement.Reasons[f.Serial%len(statement.Reasons)] }
+
+// isEventOf reports whether c is the event that states f. The reason tells apart the facts of one second.
+func (w *world) isEventOf(f *model.Fact, c *api.Change) bool {
+	if c.Reason != reasonOf(f) {
+		return false
+	}
+
+	sent, isFromTable := w.tableEvents[f]
+	switch {
+	case !isFromTable:
+		return int64(c.Effective) == f.EffectiveAt && c.Event.String() == f.Status
+	case c.Subject != *sent.Subject || c.Event.String() != sent.Status:
+		return false
+	case sent.Effective == nil:
+		return int64(c.Recorded) >= f.EffectiveAt
+	}
+
+	return c.Effective == *sent.Effective
+}
 
 // resolveOpenWrites finds out which writes with an open outcome have taken effect. Either outcome is right, so
 // the model takes the log's word.
@@ -204,7 +224,7 @@ func (w *world) resolveOpenWrites(p *province) {
 		return
 	}
 
-	var reasons strings.Builder
+	var changes []api.Change
 	for page := (api.ChangePage{More: true}); page.More; {
 		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
 		w.waitUntil(func() string {
@@ -216,16 +236,14 @@ func (w *world) resolveOpenWrites(p *province) {
 			return ""
 		})
 
-		for _, c := range page.Changes {
-			reasons.WriteString(c.Reason + "\n")
-		}
+		changes = append(changes, page.Changes...)
 	}
 
 	for _, f := range open {
 		switch {
 		case f.Kind == model.CRL: // open until the next import
 		case f.Kind.Record() == model.StatusLog:
-			logged := strings.Contains(reasons.String(), reasonOf(f)+"\n")
+			logged := slices.ContainsFunc(changes, func(c api.Change) bool { return w.isEventOf(f, &c) })
 			w.notef("%s is logged: %v", describe(f), logged)
 			if !logged {
 				p.backups = nil // they might bring it back

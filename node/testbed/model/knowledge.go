@@ -63,6 +63,7 @@ func (w *World) Facts() []*Fact { return slices.Clone(w.facts) }
 // StateFact records that f was signed or sent. From now on any node may know it.
 func (w *World) StateFact(f Fact) *Fact {
 	f.acknowledgedAt = map[string]int64{}
+	f.Serial = w.factCount
 	return w.Repeat(&f)
 }
 

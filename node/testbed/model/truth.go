@@ -135,6 +135,8 @@ type Fact struct {
 	IsUnlisted   bool     // an officer says that the file or licence is in no table
 	NoReason     bool     // for a revocation by a CA or a root: its entry gives no reason
 
+	Serial int // set by StateFact; a repeated fact keeps it
+
 	propagation
 
 	IsFromTable bool // a connector has written the fact

@@ -478,7 +478,7 @@ func assertClusterSignedRevocationSpreads(t *testing.T, ctx context.Context, p *
 	text := p.hospital.Encode(claims)
 	in := api.Events{
 		Authority: p.hospital.Code,
-		Events:    []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}},
+		Events:    []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "演练"}},
 	}
 	receipt, err := p.homeNode.Client.PushEvents(ctx, p.hospital.Token, in)
 	if err != nil {

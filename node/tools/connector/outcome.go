@@ -27,7 +27,6 @@ type PassOutcome struct {
 	IsListing bool `json:"listing,omitzero"`
 
 	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
-	Reasons  ReasonSummary  `json:"reasons,omitzero"`  // set by a dry run
 
 	Store *StoreOutcome `json:"store,omitzero"` // set only if there are Config.Profiles
 }
@@ -139,7 +138,6 @@ func (t *tenant) publishStatus() {
 	status.outcome.Statuses = t.sentByStatus
 	if t.lastComparison != nil {
 		status.outcome.Rows = t.lastComparison.rowCount
-		status.outcome.Reasons = t.lastComparison.reasons
 		status.outcome.Undated = t.lastComparison.undatedCount
 		interval := t.lastComparison.authority.heartbeatInterval()
 		standby := t.lastComparison.Standby
@@ -195,7 +193,6 @@ func (o *PassOutcome) add(other *PassOutcome) {
 	o.Undated += other.Undated
 	o.Stale = o.Stale || other.Stale
 	o.IsListing = o.IsListing || other.IsListing
-	o.Reasons.merge(&other.Reasons)
 	for status, count := range other.Statuses {
 		if o.Statuses == nil {
 			o.Statuses = map[string]int{}

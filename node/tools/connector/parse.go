@@ -34,8 +34,6 @@ type rowParser struct {
 
 	unmappedWords map[string]bool // stops growing above maxUnmappedWords
 
-	listedReasons []string       // see Config.Reasons
-	reasons       *ReasonSummary // nil except in a dry run
 }
 
 // parse converts a source row. It fails only on a configuration error, which is likely to affect
@@ -46,7 +44,10 @@ func (p *rowParser) parse(
 	setKeyAndName func(*source.Row, *rules.Row) error,
 ) (r rules.Row, err error) {
 	fields := &sourceRow.Fields
-	p.parseRemarks(sourceRow, &r)
+	if reason := fields[source.ColumnReason]; statement.CheckReason(reason) == nil { // free text is not even stored
+		r.Reason = reason
+	}
+
 	status, isKnownStatus := parseStatus(p.statusByWord, fields[source.ColumnStatus])
 	if !isKnownStatus || sourceRow.Malformed {
 		status = statuslog.StatusOther
@@ -77,11 +78,10 @@ func (p *rowParser) parse(
 		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
 	}
 
-	if r.Flaw.LeavesStatusUnknown() { // the word may be from the wrong column, and so be personal data
+	if r.Flaw.LeavesStatusUnknown() {
 		r.Status = statuslog.StatusOther
 		r.EffectiveAt = 0
 		r.Reason = ""
-		r.SourceStatus = ""
 	}
 
 	if r.IsUnnamed() { // the report shows the status

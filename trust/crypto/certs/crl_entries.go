@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"iter"
+	"maps"
 	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -341,4 +342,9 @@ func shortestInteger(content []byte) []byte {
 	}
 
 	return content
+}
+
+// IsReasonName reports whether name is the String of a Reason that RFC 5280 defines.
+func IsReasonName(name string) bool {
+	return slices.Contains(slices.Collect(maps.Values(reasonNames)), name)
 }

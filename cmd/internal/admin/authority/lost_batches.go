@@ -77,8 +77,8 @@ func (a *Authority) resendForReceipt(number uint64, now trust.Time, send func([]
 	}
 
 	err = send(signedBatch)
-	hadPersonalData := statement.DropPersonalRemarks(batch.Events)
-	if hadPersonalData && isMalformed(err) {
+	_, hasFreeText := statement.WithoutFreeText(batch.Events)
+	if hasFreeText && isMalformed(err) {
 		err = a.replaceArchivedBatch(batch.Events, number, now, send)
 	}
 
@@ -129,7 +129,7 @@ func (a *Authority) resendLostBatches(
 
 // resendArchivedBatch resends an archived batch. If its key has been closed, resendArchivedBatch
 // signs it again with the current key. It does the same, without the text, if an earlier release has
-// signed personal data that the cluster no longer accepts.
+// signed free text, which the cluster no longer accepts.
 func (a *Authority) resendArchivedBatch(number uint64, now trust.Time, send func([]byte) error) error {
 	signedBatch, batch, err := readBatch(archivedBatchFile(a.dir, number))
 	if err != nil {
@@ -137,9 +137,9 @@ func (a *Authority) resendArchivedBatch(number uint64, now trust.Time, send func
 	}
 
 	err = send(signedBatch)
-	hadPersonalData := statement.DropPersonalRemarks(batch.Events)
+	_, hasFreeText := statement.WithoutFreeText(batch.Events)
 	hasClosedKey := isKeyRefused(err) && batch.KeyID != a.StatusKey.ID()
-	if hasClosedKey || (hadPersonalData && isMalformed(err)) {
+	if hasClosedKey || (hasFreeText && isMalformed(err)) {
 		return a.replaceArchivedBatch(batch.Events, number, now, send)
 	}
 

@@ -186,14 +186,9 @@ func (a *Authority) HasUnconfirmedChanges() bool {
 }
 
 // SignBatch signs events as the batch with the given number. It stores nothing; use Push to send
-// batches. It refuses events that fail statement.CheckRemarks.
+// batches. It leaves out free text, which an event may have copied from the log.
 func (a *Authority) SignBatch(events []statuslog.Event, number uint64, now trust.Time) ([]byte, error) {
-	for i := range events {
-		if err := statement.CheckRemarks(&events[i]); err != nil {
-			return nil, err
-		}
-	}
-
+	events, _ = statement.WithoutFreeText(events)
 	key, err := a.loadStatusKey()
 	if err != nil {
 		return nil, err
@@ -256,13 +251,13 @@ func (a *Authority) resendOutboxBatch(now trust.Time, send func([]byte) error) (
 
 	number = batch.Number
 	err = a.archiveIfAccepted(number, signedBatch, send(signedBatch))
-	hadPersonalData := statement.DropPersonalRemarks(batch.Events) // if an earlier release has signed it
+	_, hasFreeText := statement.WithoutFreeText(batch.Events) // if an earlier release has signed it
 	var numberErr *BatchNumberError
 	switch {
 	case errors.As(err, &numberErr):
 		number = numberErr.ExpectedNumber
 		err = a.deliverBatch(batch.Events, number, now, send)
-	case isKeyRefused(err) && batch.KeyID != a.StatusKey.ID(), isMalformed(err) && hadPersonalData:
+	case isKeyRefused(err) && batch.KeyID != a.StatusKey.ID(), isMalformed(err) && hasFreeText:
 		number, err = a.deliverOrRenumber(batch.Events, number, now, send)
 	}
 

@@ -1,7 +1,7 @@
 package authority_test
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -21,15 +20,11 @@ func revocationWithMobileNumber(handle byte) []statuslog.Event {
 	return events
 }
 
-func TestPushSignsNoPersonalData(t *testing.T) {
+func TestSignBatchLeavesOutFreeText(t *testing.T) {
 	a, _ := newAuthority(t)
-	c := &fakeCluster{t: t, sender: a}
-	if _, err := a.Push(revocationWithMobileNumber(1), now, c.send); !errors.Is(err, statement.ErrPersonalReason) {
-		t.Errorf("Push() = %v, want %v", err, statement.ErrPersonalReason)
-	}
-
-	if a.HasUnconfirmedChanges() {
-		t.Error("the refused change is in the outbox")
+	signedBatch := trusttest.Must(a.SignBatch(revocationWithMobileNumber(1), 1, now))
+	if bytes.Contains(signedBatch, []byte("13800138000")) {
+		t.Error("SignBatch() has signed the number")
 	}
 }
 

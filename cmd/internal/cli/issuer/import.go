@@ -30,7 +30,7 @@ func newImportCommand() *cobra.Command {
 	c := cli.Command("import FILE…", cobra.MinimumNArgs(1),
 		"Import a spreadsheet of statuses, CRLs from the authority's CA, or the national list of invalidated seals")
 	c.Long = `A spreadsheet of statuses is a CSV file with the columns identifier (or handle) and status, and
-optionally reason, sourceStatusCode, effective and successor. It cannot reinstate credentials:
+optionally reason, effective and successor. It cannot reinstate credentials:
 the status valid is accepted only in the output of hutong issuer show --doubts, and only for a
 subject that is still in doubt.
 

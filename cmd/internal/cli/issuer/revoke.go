@@ -3,7 +3,6 @@ package issuer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,8 +35,6 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 
 	c.SetFlagErrorFunc(explainLocalNumberFlag)
 	c.Flags().StringVar(&event.Reason, "reason", "", cli.PublicReasonUsage)
-	c.Flags().StringVar(&event.SourceStatusCode, "source-status-code", "",
-		"the status code exactly as it appears in the authority's own system")
 	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	waitReplicated := c.Flags().Bool("wait-replicated", false,
 		"wait until another province has the change, so that it survives the loss of the whole cluster")
@@ -50,10 +47,6 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 
 	return withSender(c, func(s *sender, args []string) error {
 		if err := statement.CheckRemarks(&event); err != nil {
-			return err
-		}
-
-		if err := checkUnquotedReason(event.Reason, args); err != nil {
 			return err
 		}
 
@@ -103,24 +96,6 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 
 		return err
 	})
-}
-
-// checkUnquotedReason refuses a remark with personal data that was typed without quotes. The shell
-// passes its first word, usually the name, as the reason, and the other words as arguments. Those
-// would fail one by one, while the name would be published with the licence's event.
-func checkUnquotedReason(reason string, args []string) error {
-	if reason == "" {
-		return nil
-	}
-
-	for i, argument := range args {
-		if statement.HasPersonalNumber(argument) && isPrintedNumber(argument) && !looksLikeIdentifier(argument) {
-			return fmt.Errorf("argument %d has an identity number or a mobile number and names no licence, so nothing was sent; give each licence's 证照标识 or file, and write as the reason only a term such as 停业, or the number of the decision",
-				i+1)
-		}
-	}
-
-	return nil
 }
 
 // warnOfUnlinkedFiles prints statement.IdentifierWarnings. The change has already been sent, so the

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,8 +33,17 @@ type statusImporter struct {
 // row does not hold back the others.
 func (im *statusImporter) run(table []*statustable.Row) error {
 	rows := make([]*statusimport.Row, len(table))
+	freeTextCount := 0
 	for i, row := range table {
 		rows[i] = &statusimport.Row{Row: *row}
+		if row.HadFreeText {
+			freeTextCount++
+		}
+	}
+
+	if freeTextCount > 0 {
+		im.notices.Printf("rows whose remarks are left out: %d; only these reasons are published: %s\n",
+			freeTextCount, strings.Join(statement.Reasons, " "))
 	}
 
 	ctx := im.cmd.Context()

@@ -270,7 +270,7 @@ func TestCoordinatorsJourney(t *testing.T) {
 	// The signers publish an emergency suspension as list 3, while the coordinator has an
 	// unpublished policy change. List 4 must contain both.
 	c.mustRunAs("centre", "set policy --skew 7s")
-	c.mustRunAs("wang", "member 330000 suspend --reason theft")
+	c.mustRunAs("wang", "member 330000 suspend --reason 密钥失窃")
 	c.mustRunAs("li", "sign")
 	out := c.runWantExit(cli.ExitRefused, "centre", "sign ../li/national.json")
 	if !strings.Contains(out, "is missing some of the draft's changes") {
@@ -371,7 +371,7 @@ func TestActionsRefuseForeignFlags(t *testing.T) {
 		"set",
 		"set policy --remove",
 		"set code 310000 --app x",
-		"member 310000 end --reason x",
+		"member 310000 end --reason 其他",
 	} {
 		c.runWantExit(cli.ExitCouldNotRun, "centre", line)
 	}

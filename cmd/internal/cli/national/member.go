@@ -26,7 +26,7 @@ type statusChangeOutput struct {
 }
 
 func newMemberCommand() *cobra.Command {
-	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TEXT", cobra.ExactArgs(2),
+	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TERM", cobra.ExactArgs(2),
 		"Suspend, readmit or withdraw a province")
 	c.Long = `suspend: suspends the province, so that none of its credentials is valid until it is
 readmitted. With --key, or in a signer's directory, the command immediately signs a list that

@@ -57,7 +57,7 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 		"address range of allowed clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)")
 	flags.Func(
 		"followers",
-		"address range of the mirrors that may follow this one; may be repeated (default: loopback and private addresses)",
+		"address range of the mirrors that may follow this one without a token; may be repeated (default: loopback)",
 		func(addressRange string) error {
 			cfg.API.Followers = new(append(*cmp.Or(cfg.API.Followers, new([]string)), addressRange))
 			return nil

@@ -40,10 +40,6 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 	statusEvent, problem := v.decideEvent(r, h, now)
 	supplement, problem := v.supplementaryEvent(r, h, statusEvent, problem, now)
 
-	if problem == 0 && r.HasBadReason && !r.IsMissing {
-		problem = ProblemBadReason
-	}
-
 	d := Decision{Problem: problem, history: h}
 	for _, e := range []*statuslog.Event{statusEvent, supplement} {
 		if e != nil {

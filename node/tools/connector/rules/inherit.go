@@ -197,10 +197,7 @@ func (r *Row) showsAdverseStatus() bool {
 
 // needsLimitCheck reports whether the mass-change limit must see r, although it has the status of prev.
 func (r *Row) needsLimitCheck(prev *Row) bool {
-	// Releases up to 1.2 store a bad reason as a flaw, which hides any milder one.
-	hadOnlyBadReason := prev.defect() == ProblemBadReason && r.defect() <= ProblemBadReason
-	hasNewDefect := r.defect() != prev.defect() && !hadOnlyBadReason
-	if hasNewDefect || r.HasUnlistedSigner() != prev.HasUnlistedSigner() {
+	if r.defect() != prev.defect() || r.HasUnlistedSigner() != prev.HasUnlistedSigner() {
 		return true
 	}
 
@@ -249,7 +246,6 @@ func (r *Row) hasSameDetails(other *Row) bool {
 		r.IsPermanent == other.IsPermanent &&
 		r.IsStopped == other.IsStopped &&
 		r.Reason == other.Reason &&
-		r.HasBadReason == other.HasBadReason &&
 		r.HasBadEffective == other.HasBadEffective &&
 		r.HasBadChanged == other.HasBadChanged &&
 		r.HasBadExpires == other.HasBadExpires &&

@@ -37,7 +37,6 @@ func MergeRows(group []Row) Row {
 		merged.HasEmptyName = merged.HasEmptyName && group[i].HasEmptyName
 		merged.HasBadExpires = merged.HasBadExpires || group[i].HasBadExpires
 		merged.HasBadFileExpires = merged.HasBadFileExpires || group[i].HasBadFileExpires
-		merged.HasBadReason = merged.HasBadReason || group[i].HasBadReason
 		merged.IsStopped = merged.IsStopped || group[i].IsStopped
 		merged.IsPermanent = merged.IsPermanent || group[i].IsPermanent
 		if compareSubjects(group[i].EarlierRangeSubjects, merged.EarlierRangeSubjects) > 0 {

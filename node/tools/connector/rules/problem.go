@@ -13,7 +13,7 @@ type Problem uint8
 // the row's status unknown.
 const (
 	ProblemFileExpiry Problem = iota + 1
-	ProblemBadReason
+	ProblemBadReason          // only in stored rows
 	ProblemBadTime
 	ProblemOddIdentifier
 	ProblemLowerVersions
@@ -79,9 +79,9 @@ func (p Problem) LeavesStatusUnknown() bool { return p >= ProblemFuture }
 func (p Problem) leavesTermsUnknown() bool { return p >= ProblemBadTime }
 
 // ChooseProblem returns the problem that the report shows for a row with two. It prefers the first,
-// except that ProblemFileExpiry and ProblemBadReason, which hold nothing back, must not hide the second.
+// except that ProblemFileExpiry, which holds nothing back, must not hide the second.
 func ChooseProblem(first, second Problem) Problem {
-	if first == ProblemFileExpiry || first == ProblemBadReason {
+	if first == ProblemFileExpiry {
 		return cmp.Or(second, first)
 	}
 

@@ -22,21 +22,18 @@ func isFromConnector(e *statuslog.Entry) bool {
 // the events of other sources.
 func isByPerson(e *statuslog.Entry) bool { return e != nil && !isFromConnector(e) }
 
-// connectorStatusCode returns the source status code of an event that is derived from a table.
-func connectorStatusCode(sourceStatus string) string {
-	if sourceStatus == "" || len(connectorCodePrefix)+1+len(sourceStatus) > statuslog.MaxSourceStatusCodeBytes {
+// connectorStatusCode returns the source status code of an event that is derived from a table. mark is
+// empty, or says why the status is "other".
+func connectorStatusCode(mark string) string {
+	if mark == "" {
 		return connectorCodePrefix
 	}
 
-	if statement.HasPersonalNumber(sourceStatus) { // an earlier release has stored it, and the row is gone
-		return connectorCodePrefix
-	}
-
-	return connectorCodePrefix + ":" + sourceStatus
+	return connectorCodePrefix + ":" + mark
 }
 
 // In the log, the source status code of a connector's event names its source, as in
-// "sync@drugs:暂扣". The default source leaves its name out. In a history, it is the connector's own
+// "sync@drugs:missing". The default source leaves its name out. In a history, it is the connector's own
 // source whose name is left out. So isFromConnector is false for another source's events, and they
 // are protected like a person's.
 const namedSourcePrefix = connectorCodePrefix + "@"

@@ -215,8 +215,8 @@ func mayBeCausedByExport(e *statuslog.Entry) bool {
 	return isCausedByRowDefect(e) || isCausedBy(e, ProblemUnknownStatus, ProblemFuture)
 }
 
-// isCausedBy reports whether this source sent e because of one of the problems. A table's own word for
-// a suspension may happen to be a problem's name.
+// isCausedBy reports whether this source sent e because of one of the problems. In an older event, a
+// table's own word for a suspension may happen to be a problem's name.
 func isCausedBy(e *statuslog.Entry, problems ...Problem) bool {
 	return e.Status == statuslog.StatusOther && slices.ContainsFunc(problems, func(p Problem) bool {
 		return e.SourceStatusCode == connectorStatusCode(p.String())

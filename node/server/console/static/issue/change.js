@@ -5,11 +5,9 @@ import { toCSV } from "../lib/csv.js";
 import { $, button, download, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { parseBeijingTime, t } from "../lib/text.js";
 import {
-  reasonAdvice,
   statementLines,
   statuses,
   statusInfo,
-  validateReason,
   verbOf,
   withdrawCopyLabels,
 } from "./labels.js";
@@ -149,14 +147,8 @@ function changeForm({ status: currentStatus, ranges }, initialStatus) {
 
 // Returns the event, and a fault if it must not be sent.
 function readForm({ elements }, baseEvent) {
-  const [reason, time] = [elements.reason.value.trim(), elements.effective.value.normalize("NFKC").trim()];
+  const [reason, time] = [elements.reason.value, elements.effective.value.normalize("NFKC").trim()];
   const event = { ...baseEvent, status: elements.status.value, reason: reason || undefined };
-  const reasonProblem = validateReason(reason);
-  if (reasonProblem) {
-    const fault = t(`原因${reasonProblem}。`, `Rewrite the reason. ${reasonProblem}. `) + reasonAdvice;
-    return { event, fault };
-  }
-
   const successor = event.status === "superseded" && elements.successor?.value.normalize("NFKC").replace(/\s/g, "");
   if (successor === "") {
     return { event, fault: t("请填写新证照的标识。", "Enter the identifier of the new credential.") };
@@ -244,13 +236,6 @@ function commandTarget({ query }) {
   return query.identifier ?? "FILE";
 }
 
-// Quotes text for sh, PowerShell and cmd alike. They escape differently, so the characters that are
-// special inside quotes become their full-width forms. PowerShell also ends a string at a curly quote.
-function quoteArgument(text) {
-  const toFullWidth = (character) => String.fromCharCode(character.charCodeAt(0) + 0xfee0);
-  return `"${text.replace(/[“”„]/g, '"').replace(/["$`\\!%]/g, toFullWidth)}"`;
-}
-
 // Returns the command that makes a change. It cannot name a successor.
 function changeCommand({ status, corrects, reason, effective }, credential) {
   const verb = { valid: "reinstate", suspended: "suspend" }[status] ?? "revoke";
@@ -260,7 +245,7 @@ function changeCommand({ status, corrects, reason, effective }, credential) {
     verb === "revoke" && `--status ${status}`,
     corrects && `--corrects ${corrects.position}/${corrects.index}`,
     effective && `--effective ${effective}`,
-    reason && `--reason ${quoteArgument(reason)}`,
+    reason && `--reason ${reason}`,
   ];
   return args.filter(Boolean).join(" ");
 }

@@ -161,42 +161,30 @@ export function statementLines(event, label) {
   ].filter(Boolean);
 }
 
-// Common surnames, without those that begin ordinary reasons, such as 许 (许可) and 高.
-const surnamePattern = "[王李张刘陈杨黄赵吴周徐孙马朱胡郭何林罗郑梁谢宋唐韩冯邓曹彭肖田董袁潘蒋蔡杜叶苏魏吕丁沈姚卢姜崔谭]";
-
-const namePattern = new RegExp(
-  `姓名\\s*:|先生|女士|${surnamePattern}某|(^|[\\s,、:(]|当事人|持证人|驾驶人)${surnamePattern}\\p{sc=Han}{1,2}($|[\\s,。、)因])|\\bM(r|s|rs)\\.? `,
-  "u"
-);
-
-/**
- * Returns why a reason must not be published, or "". It catches common mistakes, but cannot
- * recognise every name. It warns while the officer types; the node's preview applies the check that
- * all writers share.
- */
-export function validateReason(reason) {
-  const normalized = reason.normalize("NFKC");
-  const dateOrDocumentNumber = /\b\d{4}-\d\d-\d\d(?!\d)|[第〕】\])]\d+号/g;
-  if (/(\d[ -]?){7}/.test(normalized.replace(dateOrDocumentNumber, "/"))) {
-    return t("疑似含有证件号码或电话", "It appears to contain an ID or phone number");
-  }
-
-  if (namePattern.test(normalized)) {
-    return t("疑似含有姓名", "It appears to contain a name");
-  }
-
-  if (new TextEncoder().encode(reason).length > 256) {
-    return t("过长，最多 85 个汉字", "It is longer than 256 bytes");
-  }
-
-  return "";
-}
-
-/** Says what to write instead of a reason that validateReason has refused. */
-export const reasonAdvice = t(
-  "请只填写“停业”等事由或决定书文号。",
-  "Write only a term such as 停业, or the number of the decision."
-);
+/** The reasons that may be published, as in statement.Reasons, each with its meaning in English. */
+export const reasonTerms = [
+  ["违法", "breach of the law"],
+  ["查验", "under inspection"],
+  ["材料虚假", "false documents"],
+  ["整改完成", "faults remedied"],
+  ["停业", "business closed"],
+  ["迁出", "moved away"],
+  ["申请注销", "at the holder's request"],
+  ["到期", "term ended"],
+  ["换证", "replaced"],
+  ["遗失", "lost"],
+  ["误操作", "entered by mistake"],
+  ["机构合并", "authority merged"],
+  ["机构撤销", "authority dissolved"],
+  ["行政区划调整", "districts redrawn"],
+  ["密钥失窃", "key stolen"],
+  ["已更换密钥", "key replaced"],
+  ["证书被吊销", "certificate revoked"],
+  ["安全检查", "security check"],
+  ["安全事件", "security incident"],
+  ["演练", "drill"],
+  ["其他", "other"],
+];
 
 // Shown when the history has changed since the officer loaded it.
 const conflictMessage = t(

@@ -12,6 +12,7 @@ import {
   isAffirmation,
   isListing,
   permanentExpiry,
+  reasonTerms,
   verbOf,
 } from "./labels.js";
 import { profile } from "./requests.js";
@@ -34,11 +35,13 @@ export const renderStatement = (lines) => h("p.what", lines.map((line, i) => [i 
 export const reasonField = () =>
   field(
     t("原因", "Reason"),
-    h("input", { id: "reason", type: "text" }),
-    t(
-      "原因对全国各省可见，请勿填写姓名、证件号码和案情。",
-      "Every province can read the reason. Do not include names, ID numbers or case details."
-    )
+    h(
+      "select",
+      { id: "reason" },
+      h("option", { value: "" }, t("不填写", "None")),
+      reasonTerms.map(([term, meaning]) => h("option", { value: term }, t(term, `${term} (${meaning})`)))
+    ),
+    t("原因对全国各省可见。", "Every province can read the reason.")
   );
 
 /** Creates the notice that precedes every affirmation. */
