@@ -37,8 +37,8 @@ type SealedDocument interface {
 	// was altered, or if the signature does not cover the claims.
 	Parties(knownCerts []*certs.Certificate) (parties []Party, intact bool)
 
-	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts
-	// with this one, and has no other effect.
+	// CacheSharedParts is called once the document is known to be genuine. It may speed up documents that
+	// share parts with this one, and has no other effect.
 	CacheSharedParts()
 }
 

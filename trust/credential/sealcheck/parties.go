@@ -10,7 +10,12 @@ import (
 
 // EmptyTrustOptions returns options with which Verify consults neither a trust list nor a clock.
 // Their date, 9999-12-31, is after every signing time.
-func EmptyTrustOptions() TrustOptions { return TrustOptions{Now: 253402214400, AllowRSA: true} }
+func EmptyTrustOptions() TrustOptions {
+	return TrustOptions{Now: 253402214400, AllowRSA: true, SignatureCache: &sealsWithoutTrust}
+}
+
+// sealsWithoutTrust serves EmptyTrustOptions. The files of an archive share a few seals.
+var sealsWithoutTrust certs.SignatureCache
 
 // Parties implements credential.SealedDocument.Parties. signatures are the results of Verify with
 // EmptyTrustOptions, and issuerIndex is the index of the issuer's signature.
