@@ -181,7 +181,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(),
 		"access;.*granted:",
 		"stop;",
-		"POST /v1/trust-lists;;200;document:",
+		"POST /v1/trust-lists;first-list;200;document:",
 		"query;330000;answered;.*" + id,
 		"POST /v1/queries;[^;]+;begun;.*" + id,
 		"POST /v1/queries;[^;]+;answered;.*" + id,
