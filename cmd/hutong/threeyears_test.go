@@ -154,8 +154,8 @@ func (c *simCountry) doOperatorTasks(p *simProvince) {
 
 	for _, task := range c.tasksOf(p) {
 		switch task.Kind {
-		case "backup", "records-no-database", "records-room", "disk-space":
-			continue // these concern the nightly job and the machine, which the scenario leaves out
+		case "backup", "records-room", "disk-space":
+			continue // these concern the machine, which the scenario leaves out
 		case "inquiry":
 			continue // the forgeries cause it
 		case "seals", "seal-maker", "ca":

@@ -25,7 +25,7 @@ type queryRecordPage struct {
 }
 
 func (m *Manager) serveQueryRecordPage(_ context.Context, cursor []byte) (page queryRecordPage, err error) {
-	page.Records, page.NextCursor, err = m.store.ReadPage(row.KindQuery, cursor, wire.MaxUsageRecords)
+	page.Records, page.NextCursor, err = m.store.ReadPage(row.KindQuery, 0, cursor)
 	return page, err
 }
 
@@ -92,6 +92,8 @@ func Restore(cfg Config, r io.Reader) (err error) {
 		}
 	}()
 
+	// The member that holds this store's copies does not have the restored records.
+	err = store.SaveMetadata(copyProgressKey, copyProgress{})
 	for decoder := cbor.NewDecoder(r); err == nil; {
 		var records []wire.UsageRecord
 		if err = decoder.Decode(&records); errors.Is(err, io.EOF) {

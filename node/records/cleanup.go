@@ -21,6 +21,10 @@ const expiredUntilKey = "expired"
 func (m *Manager) runMaintenance(ctx context.Context) {
 	var lastCleanupAt time.Time
 	runEvery(ctx, dbMoveInterval, m.maintenanceWakeCh, func() {
+		if err := m.adoptCopies(ctx); err != nil && ctx.Err() == nil {
+			m.cfg.Logger.Warn("cannot adopt the copies of a lost node's usage records", "error", err)
+		}
+
 		if m.cfg.Database != nil {
 			m.attemptMoveToDatabase(ctx)
 		}
@@ -54,7 +58,8 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	// Every step runs even if another has failed, so that one unreadable row cannot fill the disk.
 	err := errors.Join(
 		m.store.ExpireCorruptCopy(m.retentionStart(row.KindVerdict)),
-		m.removeExpired(ctx),
+		m.removeExpired(ctx, m.store.Section),
+		m.cleanUpCopies(ctx),
 		m.evictToFit(ctx, row.KindVerdict),
 		m.evictToFit(ctx, row.KindQuery),
 	)
@@ -79,21 +84,24 @@ func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 	)
 }
 
+func anyBucket(local.Bucket) bool { return true }
+
 func (m *Manager) removeRows(
 	ctx context.Context,
+	section *local.Section,
 	p row.Partition,
 	filter func(local.Bucket) bool,
 	beforeDelete func([]wire.UsageRecord) error,
 ) error {
 	defer m.markSummaryDirty()
-	return m.store.RemoveRows(
+	return section.RemoveRows(
 		ctx,
 		local.RemoveRequest{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete},
 	)
 }
 
-func (m *Manager) removeExpired(ctx context.Context) (err error) {
-	stats := m.store.Stats()
+func (m *Manager) removeExpired(ctx context.Context, section *local.Section) (err error) {
+	stats := section.Stats()
 	lastExpiredDay := map[row.Kind]row.Day{}
 	maps.DeleteFunc(
 		stats,
@@ -109,6 +117,7 @@ func (m *Manager) removeExpired(ctx context.Context) (err error) {
 		if err = m.saveLastExpiredDay(p.Kind, lastExpiredDay[p.Kind]); err == nil {
 			err = m.removeRows(
 				ctx,
+				section,
 				p,
 				func(bucket local.Bucket) bool { return bucket.Day <= lastExpiredDay[p.Kind] },
 				nil,
@@ -133,10 +142,10 @@ func (m *Manager) saveLastExpiredDay(kind row.Kind, day row.Day) error {
 	return m.store.SaveMetadata(expiredUntilKey, expiredUntil)
 }
 
-// evictToFit evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall
-// would let one sender erase everybody's history with a flood. So it always evicts the oldest day
-// of the sender that uses the most space. It writes the gap for that day first, so that a crash
-// cannot leave the loss unreported.
+// evictToFit evicts this node's own rows of one kind until they fit into MaxBytes. Evicting the oldest
+// rows overall would let one sender erase everybody's history with a flood. So it always evicts the
+// oldest day of the sender that uses the most space. It writes the gap for that day first, so that a
+// crash cannot leave the loss unreported.
 func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 	for {
 		stats := m.store.Stats()
@@ -158,6 +167,7 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 
 		err := m.removeRows(
 			ctx,
+			m.store.Section,
 			kind.PartitionOf(victim.Day),
 			func(bucket local.Bucket) bool { return bucket == victim },
 			nil,

@@ -37,6 +37,8 @@ type testCluster struct {
 	running  map[string]*testManager
 	disks    map[string]*vfs.MemFS
 	isolated map[string]bool
+	// onCall, if set, runs before each call, and makes it fail by returning an error.
+	onCall func(ctx context.Context, to, kind string) error
 }
 
 func startNodesABC(t *testing.T, province trust.Province, to Deliverer, configure func(*Config)) *testCluster {
@@ -143,7 +145,9 @@ func (m memberLink) IsRemoved(id string) (gone bool) {
 
 func (m memberLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	var manager *testManager
+	var onCall func(context.Context, string, string) error
 	m.withLock(func() {
+		onCall = m.onCall
 		if !m.isolated[m.id] && !m.isolated[to] {
 			manager = m.running[to]
 		}
@@ -151,6 +155,12 @@ func (m memberLink) Call(ctx context.Context, to, kind string, request []byte) (
 
 	if manager == nil {
 		return nil, transport.ErrNotReached
+	}
+
+	if onCall != nil {
+		if err := onCall(ctx, to, kind); err != nil {
+			return nil, err
+		}
 	}
 
 	table := feature.CallTable(
@@ -175,8 +185,9 @@ func assertCountWithoutGaps(t *testing.T, a FindResult, n int) {
 }
 
 // A search merges the records of all members, and shows a duplicate once. If a member is
-// unreachable, the result has a gap that starts at that member's oldest record. A gap is a warning
-// in a search result that the usage records from one province and period may be incomplete.
+// unreachable, the result has a gap for its last minute. If the holder of its copies is unreachable
+// too, the gap starts at the member's oldest record. A gap is a warning in a search result that the
+// usage records from one province and period may be incomplete.
 func TestQueryAsksAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
@@ -188,9 +199,6 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		b.RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		advanceClock(time.Minute)
 		assertCountWithoutGaps(t, b.mustFind(subjectA), 2)
-		if len(b.localRecordsUpTo(shanghai, subjectA, 9)) != 1 {
-			t.Error("a node has another's record")
-		}
 
 		c.isolate("a")
 		got := b.mustFind(subjectA)
@@ -198,17 +206,24 @@ func TestQueryAsksAllMembers(t *testing.T) {
 			t.Errorf("MissingStores = %v, want %v", got.MissingStores, []string{"a"})
 		}
 
+		assertGap(t, got, zhejiang, currentTime(), gapUnavailable)
+		assertNoGap(t, got, zhejiang, recordedAt)
+
+		c.isolate("b")
+		got = c.node("c").mustFind(subjectA)
 		assertGap(t, got, zhejiang, recordedAt, gapUnavailable)
 		assertNoGap(t, got, zhejiang, recordedAt-1)
 
 		c.reconnect("a")
+		c.reconnect("b")
 		assertCountWithoutGaps(t, b.mustFind(subjectA), 2)
 	})
 }
 
 // A node loses its disk right after it has acknowledged a nine-day-old record and judged a
-// credential of Zhejiang. Both provinces then report a gap, which does not reach much further back
-// than the loss. A gap is a warning in a search result that the usage records from one province and
+// credential of Zhejiang, and so does the holder of its copies. Both provinces then report a gap,
+// which does not reach much further back than the loss.
+// A gap is a warning in a search result that the usage records from one province and
 // period may be incomplete.
 func TestLostDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -225,7 +240,9 @@ func TestLostDisk(t *testing.T) {
 		c.node("a").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), now-9*oneDay))
 		c.node("a").RecordVerdict(newVerdictOnLicenceOf(zhejiang, subjectB, verdict.Valid), noRequester)
 		c.killAndWipeDisk("a")
+		c.killAndWipeDisk("b")
 		c.start("a")
+		c.start("b")
 		for range 2 { // at once, and when the gap is written
 			got := c.node("a").mustFind(subjectA)
 			if len(got.MissingStores) != 0 {
@@ -269,10 +286,11 @@ func assertHoldsRecordsRefusal(t *testing.T, err error, remedy string) {
 	}
 }
 
-// A member that has usage records is removed only if the operator accepts their loss. Node b can
-// leave once it has delivered its record to Zhejiang. Node c has a record of its own province, and
-// after its forced removal searches report that period as lost. The stopped node d must be forced
-// too. removeMemberVia takes the member to remove, and then the node that handles the request.
+// A member whose usage records have no copies is removed only if the operator accepts their loss.
+// No member takes any copies in this scenario. Node b can leave once it has delivered its record to
+// Zhejiang. Node c has a record of its own province, and after its forced removal searches report
+// that period as lost. The stopped node d must be forced too. removeMemberVia takes the member to
+// remove, and then the node that handles the request.
 func TestRemovalSaysWhatItLoses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := new(switchableRegistry)
@@ -280,11 +298,12 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		network := newBrokenNetwork(abroad)
 		c := startNodesABC(t, shanghai, network, func(c *Config) { c.Registry = lists })
 		lists.admitProvinces() // only now, or the empty cluster would count as restored
+		c.withLock(func() { c.onCall = refuseCallsForCopies })
 		c.join("d")
 		advanceClock(time.Minute)
 
 		c.node("b").RecordVerdict(newVerdictOnLicenceOf(zhejiang, subjectB, verdict.Valid), noRequester)
-		assertHoldsRecordsRefusal(t, c.removeMemberVia("b", "a", keepRecords), "another province")
+		assertHoldsRecordsRefusal(t, c.removeMemberVia("b", "a", keepRecords), "try again later")
 		network.repair()
 		trusttest.Must(0, c.removeMemberVia("b", "a", keepRecords))
 		advanceClock(time.Minute)
@@ -293,7 +312,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		recordedAt := currentTime()
 		c.node("c").RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
 		for _, via := range []string{"a", "c"} {
-			assertHoldsRecordsRefusal(t, c.removeMemberVia("c", via, keepRecords), "move them to PostgreSQL")
+			assertHoldsRecordsRefusal(t, c.removeMemberVia("c", via, keepRecords), "try again later")
 			if c.node("c").IsLeaving() {
 				t.Error("the node refuses verdicts although it stays")
 			}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/records/row"
 )
@@ -68,7 +67,7 @@ func (m *Manager) moveToDatabase(ctx context.Context) error {
 			break
 		}
 
-		err := m.removeRows(ctx, p, func(local.Bucket) bool { return true }, func(records []wire.UsageRecord) error {
+		err := m.removeRows(ctx, m.store.Section, p, anyBucket, func(records []wire.UsageRecord) error {
 			return m.writeBatchToDatabase(ctx, p, records)
 		})
 		if err != nil {

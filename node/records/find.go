@@ -39,8 +39,8 @@ func (m *Manager) newCollector(q wire.UsageQuery) *row.Collector {
 	return &row.Collector{Query: q, VerdictsSince: m.retentionStart(row.KindVerdict)}
 }
 
-// findLocal searches this node's store. The result includes the gaps that have not been written
-// yet.
+// findLocal searches this node's store. The result includes the copies that the node holds, and the
+// gaps that have not been written yet.
 func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result, error) {
 	if err := q.Validate(); err != nil {
 		return row.Result{}, err
@@ -49,10 +49,26 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result,
 	m.handleRemovedMembers()
 	m.mu.Lock()
 	losses := maps.Clone(m.pendingLosses)
+	for _, lost := range m.lostStores {
+		addLosses(losses, q.HomeProvince, lost.uncoveredPeriods(q.HomeProvince, coverage{}))
+	}
+
 	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
 	maps.DeleteFunc(losses, func(l lossKey, _ period) bool { return l.home != q.HomeProvince })
 	collector := m.newCollector(q)
+
+	// The copies come first, because an adopted row is written before its copy is deleted.
+	for _, held := range m.heldCopies.all() {
+		if len(held.section.Stats()) == 0 {
+			continue
+		}
+
+		if err := held.section.Find(ctx, collector); err != nil {
+			return row.Result{}, err
+		}
+	}
+
 	err := m.store.Find(ctx, collector)
 	collector.Gaps = append(collector.Gaps, m.gapRecordsFor(losses)...)
 	for kind, until := range expiredUntil {
@@ -70,8 +86,8 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result,
 }
 
 // Find searches all stores in the cluster and merges their results. A store that does not respond
-// is not an error: the result names the store and lists its period as a gap. Find fails only if ctx
-// is done or the Manager is closed.
+// is not an error: the result names the store, and lists the period for which no copies were
+// searched as a gap. Find fails only if ctx is done or the Manager is closed.
 //
 // The order matters in two ways. The other members are searched before the local store, because
 // their summaries may reveal a loss, which the local store then reports. The database comes last,
@@ -99,6 +115,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 		missingStores = append(missingStores, m.cfg.NodeID)
 	}
 
+	unavailableGaps := m.findUnavailablePeriods(ctx, missingStores, slices.Collect(maps.Keys(responses)))
 	usesDatabase := m.cfg.Database != nil
 	for _, r := range responses {
 		m.mergeResult(&result, r.Result)
@@ -109,6 +126,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 		m.mergeResult(&result, collector.Result)
 	} else if usesDatabase {
 		missingStores = append(missingStores, DatabaseStoreName)
+		unavailableGaps = append(unavailableGaps, api.UsageGap{Until: m.now(), Cause: gapUnavailable})
 	}
 
 	slices.Sort(missingStores)
@@ -119,7 +137,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 		queryPeriod.end--
 	}
 
-	result.Gaps = mergeGaps(append(result.Gaps, m.unrecordedGaps(missingStores)...), queryPeriod)
+	result.Gaps = mergeGaps(slices.Concat(result.Gaps, unavailableGaps, m.unaccountedGaps(missingStores)), queryPeriod)
 	return result, ctx.Err()
 }
 
@@ -172,32 +190,37 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 	}
 }
 
-// unrecordedGaps returns the gaps that no gap record describes: the periods of the stores that did
-// not respond, according to their last summaries, and the time before the oldest store that any
-// member has known.
-func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UsageGap) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// findUnavailablePeriods returns a gap for the period of each node's store that did not respond,
+// according to its last summary, except where one of the responding nodes has searched its copies.
+func (m *Manager) findUnavailablePeriods(ctx context.Context, missingIDs, respondingIDs []string) []api.UsageGap {
+	var gaps []api.UsageGap
+	for _, id := range missingIDs {
+		// The summary is zero for a node that has never been heard from, which may hold records of
+		// any time.
+		m.mu.Lock()
+		missing := lostStore{Summary: m.memberSummaries[id], LostAt: m.now()}
+		m.mu.Unlock()
 
-	cause := gapLost
-	for _, id := range missingStores {
-		// The summary is zero for the database and for a node that has never been heard from.
-		// Either may hold records of any time.
-		lastSummary := m.memberSummaries[id]
-		gaps = append(
-			gaps,
-			api.UsageGap{
-				From:  lastSummary.earliestRecordTime(m.cfg.LocalProvince),
-				Until: m.now(),
-				Cause: gapUnavailable,
-			},
-		)
-		cause = gapUnavailable
-	}
-
-	if m.accountedSince > 0 {
-		gaps = append(gaps, api.UsageGap{Until: m.accountedSince, Cause: cause})
+		covered, _ := m.fetchCoverage(ctx, respondingIDs, missing.Summary.StoreID)
+		for _, p := range missing.uncoveredPeriods(m.cfg.LocalProvince, covered) {
+			gaps = append(gaps, api.UsageGap{From: p.start, Until: p.end, Cause: gapUnavailable})
+		}
 	}
 
 	return gaps
+}
+
+// unaccountedGaps returns a gap for the time before the oldest store that any member has known.
+func (m *Manager) unaccountedGaps(missingStores []string) []api.UsageGap {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	switch {
+	case m.accountedSince == 0:
+		return nil
+	case len(missingStores) > 0:
+		return []api.UsageGap{{Until: m.accountedSince, Cause: gapUnavailable}}
+	}
+
+	return []api.UsageGap{{Until: m.accountedSince, Cause: gapLost}}
 }

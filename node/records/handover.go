@@ -24,11 +24,11 @@ func (m *Manager) IsLeaving() bool {
 	return time.Now().Before(m.leavingUntil)
 }
 
-// HandOver prepares for the removal of the member nodeID, whose records would otherwise be lost
-// with it. The member stops accepting records, delivers those of other provinces, and moves its own
-// to the database if there is one. HandOver then calls removeMember. If the member still has
-// records or does not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss
-// is set. After any failure it tells the member to resume.
+// HandOver prepares for the removal of the member nodeID. The member stops accepting records,
+// delivers those of other provinces, and moves its own to the database or completes their copies.
+// HandOver then calls removeMember. If the member still has records that exist nowhere else, or does
+// not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss is set. After any
+// failure it tells the member to resume.
 func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, removeMember func() error) error {
 	otherIDs := m.otherNodeIDs()
 	isUnknownNode := nodeID != m.cfg.NodeID && !slices.Contains(otherIDs, nodeID)
@@ -41,19 +41,15 @@ func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, 
 	memberSummary, err := callMember(ctx, m, nodeID, callLeave, (*Manager).serveLeave, true)
 	m.observeSummary(memberSummary)
 	switch {
-	case acceptLoss || (err == nil && len(memberSummary.OldestByHome) == 0):
+	case acceptLoss || (err == nil && m.isFullyCopied(ctx, memberSummary)):
 		err = removeMember()
 	case err != nil:
 		err = trust.Refuse(trust.HoldsRecords,
 			"cannot determine whether %s has usage records that exist nowhere else; start that node, or accept their loss with --lose-records",
 			nodeID)
-	case memberSummary.OldestByHome[m.cfg.LocalProvince] != 0 && !memberSummary.UsesDatabase:
-		err = trust.Refuse(trust.HoldsRecords,
-			"%s has usage records that exist nowhere else, dating back to %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
-			nodeID, memberSummary.OldestByHome[m.cfg.LocalProvince])
 	default:
 		err = trust.Refuse(trust.HoldsRecords,
-			"%s has usage records that have not yet been sent to PostgreSQL or to another province; try again later, or accept their loss with --lose-records",
+			"%s has usage records that have not yet been sent to another node, to PostgreSQL or to their province; try again later, or accept their loss with --lose-records",
 			nodeID)
 	}
 
@@ -67,6 +63,19 @@ func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, 
 	}
 
 	return err
+}
+
+// isFullyCopied reports whether a leaving member's store has no records, or only such that another
+// member has copies of.
+func (m *Manager) isFullyCopied(ctx context.Context, s storeSummary) bool {
+	covered, _ := m.fetchCoverage(ctx, m.allNodeIDs(), s.StoreID)
+	for _, oldestAt := range s.OldestByHome {
+		if oldestAt < covered.Start || covered.End <= s.CreatedAt {
+			return false
+		}
+	}
+
+	return true
 }
 
 // serveLeave starts or cancels a handover, announces the resulting summary and returns it.
@@ -86,13 +95,17 @@ func (m *Manager) serveLeave(ctx context.Context, isLeaving bool) (storeSummary,
 	return m.currentSummary(), m.store.Err()
 }
 
-// drainRecords repeatedly triggers the deliveries and the move to the database, until they have
-// nothing left to do or drainTimeout has passed.
+// drainRecords repeatedly triggers the deliveries, the copying and the move to the database, until
+// they have nothing left to do or drainTimeout has passed.
 func (m *Manager) drainRecords(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	runEvery(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
 		m.flush(true)
+		if m.sendCopies(ctx) {
+			return
+		}
+
 		for home := range m.currentSummary().OldestByHome {
 			if home != m.cfg.LocalProvince || m.cfg.Database != nil {
 				wake(m.deliveryWakeCh)

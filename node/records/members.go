@@ -20,6 +20,9 @@ const (
 	callExchange        = "uses"
 	callQueryRecordPage = "uses-queries"
 	callLeave           = "uses-leave"
+	callCopy            = "uses-copy"
+	callReleaseCopies   = "uses-release"
+	callCoverage        = "uses-coverage"
 )
 
 const (
@@ -51,6 +54,9 @@ func CallHandlers(manager func() *Manager) []feature.CallHandler {
 		newCallHandler(manager, callExchange, (*Manager).serveExchange),
 		newCallHandler(manager, callQueryRecordPage, (*Manager).serveQueryRecordPage),
 		newCallHandler(manager, callLeave, (*Manager).serveLeave),
+		newCallHandler(manager, callCopy, (*Manager).serveCopy),
+		newCallHandler(manager, callReleaseCopies, (*Manager).serveReleaseCopies),
+		newCallHandler(manager, callCoverage, (*Manager).serveCoverage),
 	}
 }
 
@@ -98,14 +104,15 @@ func callMember[Req, Resp any](
 	return transport.Invoke[Resp](ctx, m.cfg.Members, id, kind, req)
 }
 
-// A storeSummary states how far back a node's store has records that exist nowhere else. It
-// contains only times, not records.
+// A storeSummary states how far back a node's store has records of its own. It contains only
+// times, not records.
 //
 // A store that is destroyed cannot report its own loss. The members therefore exchange their
 // summaries every summaryExchangeInterval, and each member saves the latest summary of every other
 // member. While a node does not respond, search results list the period in its summary as
 // unavailable. Once its store is known to be gone, because the node was removed or came back with a
-// different store, the members record that period as a permanent gap.
+// different store, the members record that period as a permanent gap. In both cases they leave out
+// the part that another member's copies cover.
 type storeSummary struct {
 	_          struct{} `cbor:",toarray"`
 	NodeID     string
@@ -129,8 +136,8 @@ type storeSummary struct {
 	UsesDatabase   bool // some of the node's records may be in PostgreSQL
 }
 
-// earliestRecordTime returns the time of the oldest record for a province that may exist only in
-// this store.
+// earliestRecordTime returns the time of the oldest record for a province that this store may
+// have.
 func (s *storeSummary) earliestRecordTime(home trust.Province) trust.Time {
 	return min(cmp.Or(s.OldestByHome[home], s.MinNewRecordTime), s.MinNewRecordTime)
 }
@@ -154,8 +161,8 @@ func (m *Manager) currentSummary() storeSummary {
 // observeSummary saves a member's summary, unless a newer one from the same process is already
 // saved. A new RunID means that the member has restarted, and its store may have been lost in the
 // meantime. If StoreID differs, the disk was replaced. If the process resumed from a lower Seq than
-// we have seen, the disk was restored from an older copy. In both cases the period of the previous
-// summary becomes a gap.
+// we have seen, the disk was restored from an older copy. The store keeps its ID in that case,
+// so nobody adopts its copies, and the whole period of the previous summary becomes a gap.
 func (m *Manager) observeSummary(s storeSummary) {
 	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
 		return
@@ -170,14 +177,32 @@ func (m *Manager) observeSummary(s storeSummary) {
 	}
 
 	hasRestarted := hasPrev && prev.RunID != s.RunID
-	if hasRestarted && (prev.StoreID != s.StoreID || prev.Seq > s.ResumedSeq) {
+	if hasRestarted && prev.StoreID != s.StoreID {
 		m.markStoreLost(&prev)
+	} else if hasRestarted && prev.Seq > s.ResumedSeq {
+		m.addGapsOfLostStore(lostStore{Summary: prev, LostAt: m.now()}, coverage{})
 	}
 
 	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID || s.AccountedSince < m.accountedSince ||
 		s.earliestRecordTime(m.cfg.LocalProvince) < prev.earliestRecordTime(m.cfg.LocalProvince)
 	m.memberSummaries[s.NodeID] = s
 	m.accountedSince = min(m.accountedSince, s.AccountedSince)
+}
+
+// observeRelayedSummary saves a summary that a third node has passed on, if this node has never heard
+// from that member. Otherwise the relayed summary may be the older one.
+func (m *Manager) observeRelayedSummary(s storeSummary) {
+	if s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
+		return
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if _, isKnown := m.memberSummaries[s.NodeID]; !isKnown {
+		m.memberSummaries[s.NodeID] = s
+		m.summaryDirty = true
+	}
 }
 
 // knownNodeIDs returns the ids of the nodes whose summaries this node has.
@@ -195,6 +220,8 @@ func (m *Manager) otherNodeIDs() []string {
 	return slices.Compact(ids)
 }
 
+func (m *Manager) allNodeIDs() []string { return append(m.otherNodeIDs(), m.cfg.NodeID) }
+
 // handleRemovedMembers records the loss of the stores whose nodes have left the cluster.
 func (m *Manager) handleRemovedMembers() {
 	removedIDs := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.IsRemoved(id) })
@@ -206,20 +233,6 @@ func (m *Manager) handleRemovedMembers() {
 			m.markStoreLost(&lastSummary)
 			delete(m.memberSummaries, id)
 			m.summaryDirty = true
-		}
-	}
-}
-
-// markStoreLost records gaps for everything that may have existed only in a store. After a handover
-// there is nothing to record. The caller must hold mu.
-func (m *Manager) markStoreLost(s *storeSummary) {
-	for _, home := range m.homeProvinces() {
-		if p := (period{s.earliestRecordTime(home), m.now()}); p.start <= p.end {
-			m.pendingLosses[lossKey{home, gapLost}] = m.pendingLosses[lossKey{home, gapLost}].extend(p)
-			if home == m.cfg.LocalProvince {
-				m.cfg.Logger.Warn("a node's usage records were lost; lookups report the affected period as a gap",
-					"node", s.NodeID, "from", p.start)
-			}
 		}
 	}
 }
@@ -292,10 +305,14 @@ func (m *Manager) exchangeWithMembers(
 }
 
 // announceSummary writes a new summary and sends it to the members that respond within a second.
+// It also tells the holder how far its copies are complete.
 func (m *Manager) announceSummary(ctx context.Context) {
 	m.flush(true)
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 
+	var wg sync.WaitGroup
+	wg.Go(func() { m.sendAllCopies(ctx) })
 	m.exchangeWithMembers(ctx, nil)
+	wg.Wait()
 }

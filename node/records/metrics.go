@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -105,7 +106,7 @@ func (m *Manager) State() api.RecordsState {
 
 // refreshStats updates the figures that State reports and returns the value for
 // storeSummary.OldestByHome. The capacity in days is based on the busiest day of the past week.
-func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ error) {
+func (m *Manager) refreshStats(lostStores []lostStore) (oldestByHome map[trust.Province]trust.Time, _ error) {
 	oldestByHome = map[trust.Province]trust.Time{}
 	updateOldest := func(home trust.Province, t trust.Time) {
 		oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t)
@@ -116,6 +117,15 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 		updateOldest(q.Home, t)
 	}
 
+	// If this store is lost too, its gap must include the gaps that it has not written yet.
+	for _, lost := range lostStores {
+		for _, home := range m.homeProvinces() {
+			if periods := lost.uncoveredPeriods(home, coverage{}); len(periods) > 0 {
+				updateOldest(home, periods[0].start)
+			}
+		}
+	}
+
 	m.mu.Lock()
 	dbHasSucceeded := m.dbState.hasSucceeded
 	m.mu.Unlock()
@@ -124,13 +134,23 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 	peakDailyBytes := int64(0)
 	bytesByDay := map[row.Day]int64{}
 	daysToMove := map[row.Day]bool{}
-	for bucket, stats := range m.store.Stats() {
-		updateOldest(m.cfg.LocalProvince, stats.OldestAt)
+	addSize := func(bucket local.Bucket, stats local.BucketStats) {
 		state.Bytes += stats.Bytes
 		if bucket.Kind == row.KindVerdict && bucket.Day+7 >= row.DayOf(now) {
 			bytesByDay[bucket.Day] += stats.Bytes
 			peakDailyBytes = max(peakDailyBytes, bytesByDay[bucket.Day])
 		}
+	}
+
+	for _, held := range m.heldCopies.all() {
+		for bucket, stats := range held.section.Stats() {
+			addSize(bucket, stats)
+		}
+	}
+
+	for bucket, stats := range m.store.Stats() {
+		updateOldest(m.cfg.LocalProvince, stats.OldestAt)
+		addSize(bucket, stats)
 
 		// Under load, the database is always a few seconds behind.
 		if m.cfg.Database != nil && (!dbHasSucceeded || stats.OldestAt < now.Add(-maxExpectedDelay)) {

@@ -47,8 +47,8 @@ type history struct {
 // Clusters in Shanghai and Zhejiang make usage records for one credential of Shanghai. In each of
 // 40 steps a random node may crash, stop, or be cut off. A search in Shanghai must show each
 // delivered record once, or report its time as a gap in which records may be missing. Calm
-// histories recover after each fault, so only the verdicts of the last seconds may be lost. In the
-// others, faults accumulate, and disks and members are lost too.
+// histories recover after each fault, so only the records of the last seconds may be lost, even with
+// a disk or a member. In the others, faults accumulate.
 func TestHistories(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -84,6 +84,7 @@ func (h *history) addRecordsInjectFaultAndCheck(n int, calm bool) {
 		h.mustSurvive[u.Requester] = calm
 	}
 
+	late := len(h.records)
 	h.generateTraffic(calm)
 	advanceClock(time.Duration(h.IntN(1500)) * time.Millisecond)
 	c := h.clusters[h.IntN(2)]
@@ -99,11 +100,15 @@ func (h *history) addRecordsInjectFaultAndCheck(n int, calm bool) {
 			}
 		}}
 
-		if calm {
-			faults = faults[:3]
+		const firstLossOfDisk = 3
+		fault := h.IntN(len(faults))
+		if fault >= firstLossOfDisk {
+			for _, u := range h.records[late:] {
+				h.mustSurvive[u.Requester] = false
+			}
 		}
 
-		faults[h.IntN(len(faults))](id)
+		faults[fault](id)
 	}
 
 	advanceClock(time.Second)

@@ -14,18 +14,25 @@
 // Records belong to the credential's home province. A node that verified another province's
 // credential keeps the record only until a node of that province has acknowledged it. In the home
 // province, a record stays on the node that received it, or moves from there to PostgreSQL if the
-// province has one. Nodes do not replicate each other's records, so a search asks all of them. Age
-// and size are bounded.
+// province has one. A search asks all nodes. Age and size are bounded.
+//
+// # How records survive the loss of a disk
+//
+// Each node sends what it stores to the next member of its cluster, in the background (copysend.go).
+// That member, the holder, keeps the copies apart from its own records, and includes them in
+// searches. Once the original store is known to be gone, the holder adopts the copies as its own
+// records, which are then copied in turn (copyhold.go).
 //
 // # How losses are reported
 //
-// This design can lose records, and an empty result must not be mistaken for "never used". So every
+// Records can still be lost, and an empty result must not be mistaken for "never used". So every
 // search result lists gaps: the periods in which records may be missing. A node that knows of a
 // loss, such as a full queue, a crash or an eviction, writes a gap record, which is stored and
 // delivered like any other (gaps.go). A node that has lost its disk cannot report that itself, so
 // the members of a cluster keep a summary of the period that each other's store covers
-// (members.go). Each node also counts its writes to PostgreSQL, and so notices when the database
-// was restored from a backup (database.go).
+// (members.go), and report the part of it for which no copies exist (loststores.go). Each node also
+// counts its writes to PostgreSQL, and so notices when the database was restored from a backup
+// (database.go).
 //
 // # Refusals
 //
@@ -92,7 +99,7 @@ type Config struct {
 	// it is longer.
 	QueryRetention time.Duration
 	// MaxBytes limits the uncompressed size of the query records and, separately, of the verdict
-	// records. Zero means a quarter of the disk.
+	// records. Both include the copies of other nodes' records. Zero means a quarter of the disk.
 	MaxBytes int64
 	// SendInterval is the time between delivery attempts.
 	SendInterval time.Duration
@@ -139,7 +146,8 @@ type Manager struct {
 	summaryDirty    bool               // the next flush has a summary to save
 	localSummary    storeSummary       // the latest durable summary
 	memberSummaries map[string]storeSummary
-	accountedSince  trust.Time // for the next summary
+	lostStores      []lostStore // their gaps are not settled yet
+	accountedSince  trust.Time  // for the next summary
 	gapCounts       map[gapCountKey]int
 	expiredUntil    map[row.Kind]trust.Time // the last second of the expired period
 	dbWriteHistory  dbWriteHistory          // replaced by runMaintenance, which reads it without mu
@@ -151,6 +159,8 @@ type Manager struct {
 	verdictQuota, queryQuota quotaTracker
 
 	refusalCounts refusalCounts
+	copySender    copySender
+	heldCopies    heldCopies
 }
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that
@@ -196,6 +206,8 @@ func (m *Manager) open(cfg Config) {
 
 	m.loadState()
 	m.loadRefusalCounts()
+	m.loadCopyProgress()
+	m.loadHeldCopies()
 	m.flush(true)
 }
 
@@ -212,6 +224,7 @@ func (m *Manager) loadState() {
 	summaries := savedSummaries{Members: map[string]storeSummary{}}
 	err := errors.Join(
 		m.store.LoadMetadata(summariesKey, &summaries),
+		m.store.LoadMetadata(lostStoresKey, &m.lostStores),
 		m.store.LoadMetadata(dbWriteHistoryKey, &m.dbWriteHistory),
 		m.store.LoadMetadata(expiredUntilKey, &m.expiredUntil),
 	)
@@ -279,8 +292,8 @@ func (m *Manager) beginOp(ctx context.Context) (_ context.Context, done func(), 
 	}, nil
 }
 
-// Run writes queued records, delivers those of other provinces, moves the rest to the database and
-// enforces the limits, until ctx is done or the Manager is closed.
+// Run writes and copies queued records, delivers those of other provinces, moves the rest to the
+// database and enforces the limits, until ctx is done or the Manager is closed.
 func (m *Manager) Run(ctx context.Context, deliverer Deliverer) error {
 	ctx, done, err := m.beginOp(ctx)
 	if err == nil {
@@ -289,6 +302,8 @@ func (m *Manager) Run(ctx context.Context, deliverer Deliverer) error {
 		var wg sync.WaitGroup
 		wg.Go(func() { m.runDelivery(ctx, deliverer) })
 		wg.Go(func() { m.runMaintenance(ctx) })
+		wg.Go(func() { m.runCopying(ctx) })
+		wg.Go(func() { runEvery(ctx, flushInterval, nil, func() { m.settleLostStores(ctx) }) })
 		wg.Go(func() {
 			runEvery(ctx, flushInterval, nil, func() {
 				m.handleRemovedMembers()

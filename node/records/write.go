@@ -113,6 +113,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	batch := m.pendingRecords
 	losses := maps.Clone(m.pendingLosses)
 	summaries := savedSummaries{Local: m.nextSummary(), Members: maps.Clone(m.memberSummaries)}
+	lostStores := slices.Clone(m.lostStores)
 	m.pendingRecords = m.spareBuf
 	m.summaryDirty = false
 	m.mu.Unlock()
@@ -134,7 +135,11 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	}
 
 	if err == nil {
-		summaries.Local.OldestByHome, err = m.refreshStats()
+		summaries.Local.OldestByHome, err = m.refreshStats(lostStores)
+	}
+
+	if err == nil {
+		err = m.store.SaveMetadata(lostStoresKey, lostStores)
 	}
 
 	if err == nil {
@@ -165,6 +170,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	}
 
 	m.localSummary = summaries.Local
+	wake(m.copySender.wakeCh)
 	maps.DeleteFunc(m.pendingLosses, func(l lossKey, p period) bool { return losses[l] == p })
 	return true
 }
@@ -191,36 +197,66 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 		m.countRefusals(records)
 	}
 
-	var rows, gaps []wire.UsageRecord
-	queues := map[local.QueueID][]wire.UsageRecord{}
+	recordsByKind := map[row.Kind][]wire.UsageRecord{}
 	for _, u := range records {
-		switch mirrorName, _ := splitMirrorName(&u); {
+		switch {
 		case kind != row.KindQuery && u.HomeProvince != m.cfg.LocalProvince:
-			q := local.QueueID{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
-			queues[q] = append(queues[q], u)
+			recordsByKind[kindOutgoing] = append(recordsByKind[kindOutgoing], u)
 		case u.Subject == refusalSubject: // it is only counted, so it cannot displace a row
 		case isGap(u):
-			gaps = append(gaps, m.normalizeGap(u))
+			recordsByKind[row.KindGap] = append(recordsByKind[row.KindGap], m.normalizeGap(u))
 		default:
-			rows = append(rows, u)
+			recordsByKind[kind] = append(recordsByKind[kind], u)
 		}
 	}
 
 	// A write that fails does not prevent the others.
-	err := m.store.Write(row.KindGap, gaps, m.cfg.senderOf)
-	rowsErr := m.store.Write(kind, rows, m.cfg.senderOf)
-	if err == nil {
-		err = rowsErr
-	}
-
-	for q, outgoing := range queues {
-		queueErr := m.store.Enqueue(q, outgoing)
+	var err error
+	for _, kind := range storedKinds {
+		writeErr := m.writeOriginals(kind, recordsByKind[kind])
 		if err == nil {
-			err = queueErr
+			err = writeErr
 		}
 	}
 
 	return err
+}
+
+// kindOutgoing stands for the records in the delivery queues, wherever they are handled like rows.
+const kindOutgoing row.Kind = 'o'
+
+// storedKinds lists everything that a local.Section holds.
+var storedKinds = append(slices.Clone(row.Kinds), kindOutgoing)
+
+// writeOriginals adds records to this node's own section, and has them copied to the holder. The
+// caller must sync the store afterwards.
+func (m *Manager) writeOriginals(kind row.Kind, records []wire.UsageRecord) error {
+	if err := m.writeToSection(m.store.Section, kind, records); err != nil {
+		return err
+	}
+
+	return m.queueCopies(kind, records)
+}
+
+func (m *Manager) writeToSection(section *local.Section, kind row.Kind, records []wire.UsageRecord) error {
+	if kind != kindOutgoing {
+		return section.Write(kind, records, m.cfg.senderOf)
+	}
+
+	queues := map[local.QueueID][]wire.UsageRecord{}
+	for _, u := range records {
+		mirrorName, _ := splitMirrorName(&u)
+		q := local.QueueID{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
+		queues[q] = append(queues[q], u)
+	}
+
+	for q, outgoing := range queues {
+		if err := section.Enqueue(q, outgoing); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // persistGaps writes gaps durably.
@@ -278,9 +314,17 @@ func (m *Manager) ingest(
 
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
 	localSummary := m.currentSummary()
-	predatesSummary := func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) }
+	promisedUntil := m.copySender.promise()
+	predatesSummary := func(u wire.UsageRecord) bool {
+		return u.Time < max(localSummary.earliestRecordTime(u.HomeProvince), promisedUntil)
+	}
 	if slices.ContainsFunc(toWrite, predatesSummary) {
 		m.announceSummary(ctx)
+	} else if kind == row.KindVerdict { // the sender has kept these records safe for a while; a query is new
+		copyCtx, cancel := context.WithTimeout(ctx, deliveryCopyTimeout)
+		defer cancel()
+
+		m.sendAllCopies(copyCtx)
 	}
 
 	m.metrics.events.WithLabelValues(eventReceived).Add(float64(len(accepted)))

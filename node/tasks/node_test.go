@@ -133,7 +133,6 @@ func TestTasks(t *testing.T) {
 			checkMetrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
 			"problem disk-space " + WhoAdministrator,
 		},
-		"no database": {checkMetrics("hutong_use_records_database 0"), "routine records-no-database " + WhoOperator},
 		"database fails": {
 			checkMetrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
 			"warning records-database " + WhoAdministrator,

@@ -55,19 +55,6 @@ func (r *report) checkUsageRecords(samples map[string]float64) {
 		)
 	}
 
-	usesDatabase, keepsRecords := samples["hutong_use_records_database"]
-	if keepsRecords && usesDatabase == 0 {
-		r.addTask(
-			LevelRoutine,
-			"records-no-database",
-			"each usage record is stored on only one node, and is lost if that node's disk fails",
-			advice{
-				WhoOperator,
-				"That is enough for a pilot. In production, set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: backups include the records of queries.",
-			},
-		)
-	}
-
 	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.addTask(levelForUrgency(seconds > 300), "records-database",
 			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),

@@ -86,8 +86,8 @@ func TestOperatorSeesTheTasksOfAllNodes(t *testing.T) {
 		}
 
 		found := nodesByKind()
-		if at, ok := found["records-no-database"]; !ok || at != nil {
-			t.Errorf("tasks = %v, want records-no-database without the names of nodes, because all have it", found)
+		if at, ok := found["backup"]; !ok || at != nil {
+			t.Errorf("tasks = %v, want backup without the names of nodes, because all have it", found)
 		}
 
 		for _, kind := range []string{"unknown", "offices-limited", "trial-root"} {
@@ -98,8 +98,8 @@ func TestOperatorSeesTheTasksOfAllNodes(t *testing.T) {
 
 		trusttest.Must(0, nodes[2].Stop())
 		time.Sleep(10 * time.Second)
-		if got := nodesByKind()["records-no-database"]; len(got) != 2 {
-			t.Errorf("with a stopped node, records-no-database names %v, want the two other nodes", got)
+		if got := nodesByKind()["backup"]; len(got) != 2 {
+			t.Errorf("with a stopped node, backup names %v, want the two other nodes", got)
 		}
 
 		if got := trusttest.Must(nodes[0].Client.Refusals(ctx, token)).Missing; len(got) != 1 {

@@ -21,9 +21,9 @@ type QueueID struct {
 	FromMirrors bool
 }
 
-// keyBounds returns the prefix of the queue's keys, and a key above them.
-func (q QueueID) keyBounds() (lower, upper []byte) {
-	lower = append(append([]byte{prefixQueues}, q.Home...), 0)
+// queueBounds returns the prefix of the queue's keys, and a key above them.
+func (s *Section) queueBounds(q QueueID) (lower, upper []byte) {
+	lower = append(append(s.key(prefixQueues), q.Home...), 0)
 	if q.FromMirrors {
 		lower[len(lower)-1] = 1
 	}
@@ -39,13 +39,13 @@ type Batch struct {
 
 // Enqueue adds well-formed records to a queue. It reorders the slice. The caller must call Sync
 // afterwards.
-func (s *Store) Enqueue(q QueueID, records []wire.UsageRecord) error {
+func (s *Section) Enqueue(q QueueID, records []wire.UsageRecord) error {
 	if err := s.checkSpace(); err != nil {
 		return err
 	}
 
 	slices.SortFunc(records, func(a, b wire.UsageRecord) int { return cmp.Compare(a.Time, b.Time) })
-	prefix, _ := q.keyBounds()
+	prefix, _ := s.queueBounds(q)
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		for chunk := range slices.Chunk(records, wire.MaxUsageRecords) {
 			key := binary.BigEndian.AppendUint64(
@@ -62,15 +62,16 @@ func (s *Store) Enqueue(q QueueID, records []wire.UsageRecord) error {
 }
 
 // OldestByQueue returns the time of the oldest record in each queue that has any.
-func (s *Store) OldestByQueue() (map[QueueID]trust.Time, error) {
+func (s *Section) OldestByQueue() (map[QueueID]trust.Time, error) {
 	oldestByQueue := map[QueueID]trust.Time{}
-	for startKey := []byte{prefixQueues}; startKey != nil; {
+	for startKey := s.key(prefixQueues); startKey != nil; {
 		var nextKey []byte
-		err := s.scan(startKey, []byte{prefixQueues + 1}, func(key, _ []byte) bool {
+		err := s.scan(startKey, s.key(prefixQueues+1), func(key, _ []byte) bool {
+			key = key[len(s.prefix):]
 			timeOffset := len(key) - 16
 			q := QueueID{Home: trust.Province(key[1 : timeOffset-1]), FromMirrors: key[timeOffset-1] == 1}
 			oldestByQueue[q] = trust.Time(binary.BigEndian.Uint64(key[timeOffset:]))
-			_, nextKey = q.keyBounds()
+			_, nextKey = s.queueBounds(q)
 			return false
 		})
 
@@ -85,9 +86,9 @@ func (s *Store) OldestByQueue() (map[QueueID]trust.Time, error) {
 
 // ScanBatches calls visit with each batch in a queue, oldest first, until visit returns false.
 // visit may call Dequeue.
-func (s *Store) ScanBatches(q QueueID, visit func(Batch) bool) error {
+func (s *Section) ScanBatches(q QueueID, visit func(Batch) bool) error {
 	var decodeErr error
-	lower, upper := q.keyBounds()
+	lower, upper := s.queueBounds(q)
 	err := s.scan(lower, upper, func(key, value []byte) bool {
 		b := Batch{key: bytes.Clone(key)}
 		decodeErr = cbor.Unmarshal(value, &b.Records)
@@ -100,8 +101,36 @@ func (s *Store) ScanBatches(q QueueID, visit func(Batch) bool) error {
 	return decodeErr
 }
 
+// ReadQueuedPage is like ReadPage, for the records in all queues.
+func (s *Section) ReadQueuedPage(
+	since trust.Time,
+	cursor []byte,
+) (records []wire.UsageRecord, nextCursor []byte, _ error) {
+	var decodeErr error
+	scannedCount := 0
+	prefix := s.key(prefixQueues)
+	err := s.scan(slices.Concat(prefix, cursor), s.key(prefixQueues+1), func(key, value []byte) bool {
+		var batch []wire.UsageRecord
+		decodeErr = cbor.Unmarshal(value, &batch)
+		scannedCount += len(batch)
+		batch = slices.DeleteFunc(batch, func(u wire.UsageRecord) bool { return u.Time < since })
+		if len(records)+len(batch) > wire.MaxUsageRecords || scannedCount > maxScanChunk {
+			nextCursor = bytes.Clone(key[len(prefix):])
+			return false
+		}
+
+		records = append(records, batch...)
+		return decodeErr == nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+
+	return records, nextCursor, decodeErr
+}
+
 // Dequeue durably deletes batches. Their data stays on disk until Purge is called.
-func (s *Store) Dequeue(batches []Batch) error {
+func (s *Section) Dequeue(batches []Batch) error {
 	return s.commit(pebble.Sync, func(b *pebble.Batch) error {
 		for _, batch := range batches {
 			if err := b.Delete(batch.key, nil); err != nil {
@@ -114,11 +143,11 @@ func (s *Store) Dequeue(batches []Batch) error {
 }
 
 // QueueBytes returns the approximate size on disk of a queue, as of the last Purge.
-func (s *Store) QueueBytes(q QueueID) int64 {
+func (s *Section) QueueBytes(q QueueID) int64 {
 	if s.Err() != nil {
 		return 0
 	}
 
-	n, _ := s.db.EstimateDiskUsage(q.keyBounds()) // the next read reports any corruption
+	n, _ := s.db.EstimateDiskUsage(s.queueBounds(q)) // the next read reports any corruption
 	return int64(n)
 }

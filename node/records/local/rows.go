@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxRemovalChunk bounds the rows that RemoveRows holds in memory.
-const maxRemovalChunk = 1 << 16
+// maxScanChunk bounds the rows that RemoveRows holds in memory, and those that ReadPage examines.
+const maxScanChunk = 1 << 16
 
 // A Bucket identifies the rows of one kind and day that are charged to one sender.
 type Bucket struct {
@@ -27,8 +27,8 @@ type Bucket struct {
 	Sender string
 }
 
-func (b Bucket) key() []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{prefixStats, byte(b.Kind)}, uint32(b.Day)), b.Sender...)
+func (s *Section) bucketKey(b Bucket) []byte {
+	return append(binary.BigEndian.AppendUint32(s.key(prefixStats, byte(b.Kind)), uint32(b.Day)), b.Sender...)
 }
 
 // BucketStats describes the rows in a Bucket. The figures are upper bounds, because a row that was
@@ -48,9 +48,10 @@ func (s BucketStats) add(other BucketStats) BucketStats {
 	}
 }
 
-func (s *Store) loadStats() error {
+func (s *Section) loadStats() error {
 	var decodeErr error
-	err := s.scan([]byte{prefixStats}, []byte{prefixStats + 1}, func(key, value []byte) bool {
+	err := s.scan(s.key(prefixStats), s.key(prefixStats+1), func(key, value []byte) bool {
+		key = key[len(s.prefix):]
 		var stats BucketStats
 		if decodeErr = cbor.Unmarshal(value, &stats); decodeErr == nil {
 			s.stats[Bucket{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = stats
@@ -66,22 +67,19 @@ func (s *Store) loadStats() error {
 }
 
 // Stats returns a copy of the statistics of every bucket that has rows.
-func (s *Store) Stats() map[Bucket]BucketStats {
+func (s *Section) Stats() map[Bucket]BucketStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.stats)
 }
 
-func partitionKey(p row.Partition) []byte {
-	return binary.BigEndian.AppendUint32(
-		append(make([]byte, 0, 6+row.KeySize), prefixRows, byte(p.Kind)),
-		uint32(p.First),
-	)
+func (s *Section) partitionKey(p row.Partition) []byte {
+	return binary.BigEndian.AppendUint32(s.key(prefixRows, byte(p.Kind)), uint32(p.First))
 }
 
-func rowKey(kind row.Kind, subject trust.Subject, position wire.UsagePosition) []byte {
+func (s *Section) rowKey(kind row.Kind, subject trust.Subject, position wire.UsagePosition) []byte {
 	key := row.KeyAt(subject, position)
-	return append(partitionKey(kind.PartitionOf(row.DayOf(position.Time()))), key[:]...)
+	return append(s.partitionKey(kind.PartitionOf(row.DayOf(position.Time()))), key[:]...)
 }
 
 func parseRow(key, value []byte) (wire.UsageRecord, error) {
@@ -90,7 +88,7 @@ func parseRow(key, value []byte) (wire.UsageRecord, error) {
 
 // Write adds well-formed records as rows. It reorders the slice. senderOf returns the sender that a
 // record is charged to. The caller must call Sync afterwards.
-func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string) error {
+func (s *Section) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string) error {
 	if len(records) == 0 {
 		return nil
 	} else if err := s.checkSpace(); err != nil {
@@ -107,7 +105,7 @@ func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*
 		var value []byte
 		for i := range records {
 			u := &records[i]
-			key := rowKey(kind, u.Subject, u.Position())
+			key := s.rowKey(kind, u.Subject, u.Position())
 			bucket := Bucket{kind, row.DayOf(u.Time), senderOf(u)}
 			value = row.AppendValue(value[:0], u)
 			addedStats[bucket] = addedStats[bucket].add(
@@ -119,7 +117,7 @@ func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*
 		}
 
 		for bucket, stats := range addedStats {
-			if err := putCBOR(b, bucket.key(), s.stats[bucket].add(stats)); err != nil {
+			if err := putCBOR(b, s.bucketKey(bucket), s.stats[bucket].add(stats)); err != nil {
 				return err
 			}
 		}
@@ -141,8 +139,8 @@ func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*
 }
 
 // Has reports whether a record is among the rows of a kind. It returns false if the store fails.
-func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
-	key := rowKey(kind, u.Subject, u.Position())
+func (s *Section) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
+	key := s.rowKey(kind, u.Subject, u.Position())
 	_ = s.scan(key, keySuccessor(key), func(_, _ []byte) bool {
 		exists = true
 		return false
@@ -153,7 +151,7 @@ func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
 
 // Find reads the ranges that collector asks for, and passes their rows to collector. It fails if
 // ctx is done or the store has failed.
-func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
+func (s *Section) Find(ctx context.Context, collector *row.Collector) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -181,8 +179,8 @@ func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 		lower := row.KeyAt(r.Subject, newestPosition)
 		upper := row.KeyAt(r.Subject, wire.UsagePositionAfter(r.FirstDay.FirstSecond()-1))
 		iter.SetBounds(
-			append(partitionKey(r.Partition), lower[:]...),
-			keySuccessor(append(partitionKey(r.Partition), upper[:]...)),
+			append(s.partitionKey(r.Partition), lower[:]...),
+			keySuccessor(append(s.partitionKey(r.Partition), upper[:]...)),
 		)
 		collector.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 			for ok := iter.First(); ok && yield(parseRow(iter.Key(), iter.Value())); {
@@ -199,19 +197,31 @@ func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 	return closeErr
 }
 
-// ReadPage returns at most limit rows of a kind that follow a cursor, and the next cursor. Pass an
-// empty cursor for the first page. After the last row, the returned cursor is empty.
-func (s *Store) ReadPage(
+// ReadPage returns the rows of a kind that follow a cursor and are no older than since, and the next
+// cursor. Pass an empty cursor for the first page. After the last row, the returned cursor is empty.
+// A page has at most wire.MaxUsageRecords rows, and may be empty although more pages follow.
+func (s *Section) ReadPage(
 	kind row.Kind,
+	since trust.Time,
 	cursor []byte,
-	limit int,
 ) (records []wire.UsageRecord, nextCursor []byte, _ error) {
+	prefix := s.key(prefixRows, byte(kind))
+	startKey := slices.Concat(prefix, cursor)
+	if len(cursor) == 0 {
+		startKey = s.partitionKey(kind.PartitionOf(row.DayOf(since)))
+	}
+
 	var parseErr error
-	prefix := []byte{prefixRows, byte(kind)}
-	err := s.scan(slices.Concat(prefix, cursor), []byte{prefixRows, byte(kind) + 1}, func(key, value []byte) bool {
-		if len(records) == limit {
+	scannedCount := 0
+	err := s.scan(startKey, s.key(prefixRows, byte(kind)+1), func(key, value []byte) bool {
+		scannedCount++
+		if len(records) == wire.MaxUsageRecords || scannedCount > maxScanChunk {
 			nextCursor = bytes.Clone(key[len(prefix):])
 			return false
+		}
+
+		if row.Key(key[len(key)-row.KeySize:]).Position().Time() < since {
+			return true
 		}
 
 		var u wire.UsageRecord
@@ -239,13 +249,13 @@ type RemoveRequest struct {
 // RemoveRows deletes the selected rows that were written before the call. Writes and queries
 // continue meanwhile. It does not sync, so a crash may bring rows back. The deleted data stays on
 // disk until Purge is called.
-func (s *Store) RemoveRows(ctx context.Context, r RemoveRequest) error {
+func (s *Section) RemoveRows(ctx context.Context, r RemoveRequest) error {
 	s.mu.Lock()
 	s.statsDuringRemove = map[Bucket]BucketStats{}
 	s.partitionsToPurge[r.Partition] = true
 	s.mu.Unlock()
 	var err error
-	for startKey := partitionKey(r.Partition); startKey != nil && err == nil; {
+	for startKey := s.partitionKey(r.Partition); startKey != nil && err == nil; {
 		startKey, err = s.removeChunk(ctx, &r, startKey)
 	}
 
@@ -266,10 +276,10 @@ func (s *Store) RemoveRows(ctx context.Context, r RemoveRequest) error {
 
 			s.stats[bucket] = s.statsDuringRemove[bucket]
 			if s.statsDuringRemove[bucket].Rows > 0 {
-				err = errors.Join(err, putCBOR(b, bucket.key(), s.statsDuringRemove[bucket]))
+				err = errors.Join(err, putCBOR(b, s.bucketKey(bucket), s.statsDuringRemove[bucket]))
 			} else {
 				delete(s.stats, bucket)
-				err = errors.Join(err, b.Delete(bucket.key(), nil))
+				err = errors.Join(err, b.Delete(s.bucketKey(bucket), nil))
 			}
 		}
 
@@ -279,17 +289,17 @@ func (s *Store) RemoveRows(ctx context.Context, r RemoveRequest) error {
 
 // removeChunk removes one chunk of rows, beginning at startKey. It returns the key at which to
 // continue, or nil at the end of the partition.
-func (s *Store) removeChunk(ctx context.Context, r *RemoveRequest, startKey []byte) (nextKey []byte, _ error) {
+func (s *Section) removeChunk(ctx context.Context, r *RemoveRequest, startKey []byte) (nextKey []byte, _ error) {
 	var chunk []wire.UsageRecord
 	var parseErr error
 	kind := r.Partition.Kind
 	scannedCount := 0
 	err := s.scan(
 		startKey,
-		partitionKey(row.Partition{Kind: kind, First: r.Partition.LastDay() + 1}),
+		s.partitionKey(row.Partition{Kind: kind, First: r.Partition.LastDay() + 1}),
 		func(key, value []byte) bool {
 			scannedCount++
-			if scannedCount > maxRemovalChunk {
+			if scannedCount > maxScanChunk {
 				nextKey = bytes.Clone(key)
 				return false
 			}
@@ -323,7 +333,7 @@ func (s *Store) removeChunk(ctx context.Context, r *RemoveRequest, startKey []by
 
 	return nextKey, s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		for i := range chunk {
-			if err := b.Delete(rowKey(kind, chunk[i].Subject, chunk[i].Position()), nil); err != nil {
+			if err := b.Delete(s.rowKey(kind, chunk[i].Subject, chunk[i].Position()), nil); err != nil {
 				return err
 			}
 		}
@@ -332,16 +342,46 @@ func (s *Store) removeChunk(ctx context.Context, r *RemoveRequest, startKey []by
 	})
 }
 
+// ClearRows deletes all rows. It does not sync, and their data stays on disk until Purge is called.
+func (s *Section) ClearRows() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if len(s.stats) == 0 {
+		return nil
+	}
+
+	err := s.commit(pebble.NoSync, func(b *pebble.Batch) error {
+		if err := b.DeleteRange(s.key(prefixRows), s.key(prefixRows+1), nil); err != nil {
+			return err
+		}
+
+		return b.DeleteRange(s.key(prefixStats), s.key(prefixStats+1), nil)
+	})
+	if err != nil {
+		return err
+	}
+
+	clear(s.stats)
+	s.wereRowsCleared.Store(true)
+	return nil
+}
+
 // Purge removes the leftover data of deleted rows and batches from the disk.
-func (s *Store) Purge(ctx context.Context) error {
+func (s *Section) Purge(ctx context.Context) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
 
-	err := s.db.Compact(ctx, []byte{prefixQueues}, []byte{prefixQueues + 1}, false)
+	err := s.db.Compact(ctx, s.key(prefixQueues), s.key(prefixQueues+1), false)
+	if err == nil && s.wereRowsCleared.Swap(false) {
+		err = s.db.Compact(ctx, s.key(prefixRows), s.key(prefixRows+1), false)
+		s.wereRowsCleared.CompareAndSwap(false, err != nil)
+	}
+
 	for p := range s.partitionsToPurge {
-		end := append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...)
-		compactErr := s.db.Compact(ctx, partitionKey(p), end, false)
+		end := append(s.partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...)
+		compactErr := s.db.Compact(ctx, s.partitionKey(p), end, false)
 		if err == nil {
 			err = compactErr
 		}

@@ -4,7 +4,7 @@
 // which is the order in which they expire, and sorted by subject within a partition, which is how
 // they are searched. If the province uses PostgreSQL, the same rows are the spool of what has not
 // been moved there yet. Records of other provinces' credentials wait in queues until they are
-// delivered.
+// delivered. Copies of other nodes' rows and queues are kept apart, in a Section for each node.
 //
 // The package provides only storage. Package records decides what expires, what is evicted, and
 // what is sent where.
@@ -15,13 +15,16 @@
 //	'p', kind, the partition's first day (4), a row's key                  the row's value
 //	'u', kind, day (4), sender                                             CBOR [rows, bytes, oldest time], which decides what is evicted
 //	'q', home, 1 for a mirror's records or 0, oldest time (8), random (8)  up to 1,024 records that wait for delivery
-//	's', a name                                                            CBOR: the summaries, what was moved, and what has expired
+//	's', a name                                                            CBOR: the summaries, what was moved or copied, and what has expired
+//	'c', a store's ID (8), one of the keys 'p', 'u' and 'q'                the same, for the copies of that store's records
 package local
 
 import (
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -34,6 +37,7 @@ import (
 
 // The prefixes of the keys in Pebble.
 const (
+	prefixCopies   = 'c' // the ID of a store, a key of its rows, queues or statistics → the same value
 	prefixRows     = 'p' // kind, first day of the partition, row.Key → the row's value
 	prefixQueues   = 'q' // home, from mirrors, time, random → records
 	prefixMetadata = 's' // name → what the caller saved
@@ -43,26 +47,44 @@ const (
 // cleanMarkerFile exists while a store is closed and complete.
 const cleanMarkerFile = "CLEAN"
 
-// A Store is safe for concurrent use, but calls of RemoveRows and Purge must not overlap.
-type Store struct {
+// A Section has the rows and queues that originate in one store. It is safe for concurrent use, but
+// calls of RemoveRows and Purge must not overlap.
+type Section struct {
 	*database
-	wasClosedCleanly bool // the last run had written everything when it ended
+	prefix []byte // of all keys
 
 	partitionsToPurge map[row.Partition]bool // rows were removed from them since the last Purge
+	wereRowsCleared   atomic.Bool            // since the last Purge
 
 	mu                sync.Mutex // serialises row commits; syncing happens outside the lock
 	stats             map[Bucket]BucketStats
 	statsDuringRemove map[Bucket]BucketStats // rows written since the current RemoveRows began; nil if none is running
 }
 
-// Open opens or creates the store in dir. A corrupt store is moved aside. Any other error is
-// logged, and the returned store is marked as failed.
-func Open(fileStorage cryptfs.Database, dir string, log *slog.Logger) *Store {
-	s := &Store{
-		database:          openDatabase(fileStorage, dir, log),
+func newSection(db *database, prefix []byte) *Section {
+	return &Section{
+		database:          db,
+		prefix:            prefix,
 		partitionsToPurge: map[row.Partition]bool{},
 		stats:             map[Bucket]BucketStats{},
 	}
+}
+
+// key returns a new key in the section, with the capacity for the rest of a row's key.
+func (s *Section) key(start ...byte) []byte {
+	return append(append(make([]byte, 0, len(s.prefix)+6+row.KeySize), s.prefix...), start...)
+}
+
+// A Store is a node's database. The embedded Section has the node's own records.
+type Store struct {
+	*Section
+	wasClosedCleanly bool // the last run had written everything when it ended
+}
+
+// Open opens or creates the store in dir. A corrupt store is moved aside. Any other error is
+// logged, and the returned store is marked as failed.
+func Open(fileStorage cryptfs.Database, dir string, log *slog.Logger) *Store {
+	s := &Store{Section: newSection(openDatabase(fileStorage, dir, log), nil)}
 
 	// This also works on a full disk, so that a run without a store counts as a crash.
 	s.wasClosedCleanly = s.fs.Remove(s.fs.PathJoin(dir, cleanMarkerFile)) == nil && store.SyncDir(s.fs, dir) == nil
@@ -73,6 +95,13 @@ func Open(fileStorage cryptfs.Database, dir string, log *slog.Logger) *Store {
 	}
 
 	return s
+}
+
+// OpenCopies returns the section for copies of the records in a different node's store. It must be
+// called at most once for each storeID.
+func (s *Store) OpenCopies(storeID int64) (*Section, error) {
+	section := newSection(s.database, binary.BigEndian.AppendUint64([]byte{prefixCopies}, uint64(storeID)))
+	return section, section.loadStats()
 }
 
 // Close closes the store and must be the last call. Pass true for clean if this run has written

@@ -39,6 +39,15 @@ func KeyAt(subject trust.Subject, p wire.UsagePosition) (k Key) {
 	return k
 }
 
+// Position returns the position of the key's record. The truncated ID is padded with zeros.
+func (k Key) Position() (p wire.UsagePosition) {
+	for i, b := range k[SubjectPrefixSize:] {
+		p[8-timeSize+i] = ^b
+	}
+
+	return p
+}
+
 // AppendValue appends to b the fields of a well-formed record that are not part of its key.
 func AppendValue(b []byte, u *wire.UsageRecord) []byte {
 	b = append(b, byte(u.Result))
@@ -73,11 +82,7 @@ func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 		rest = rest[n:][size:]
 	}
 
-	var p wire.UsagePosition
-	for i, b := range key[SubjectPrefixSize:] {
-		p[8-timeSize+i] = ^b
-	}
-
+	p := key.Position()
 	record := wire.UsageRecord{
 		ID:               [16]byte(p[8:]),
 		Time:             p.Time(),

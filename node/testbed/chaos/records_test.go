@@ -56,8 +56,8 @@ type recordsTrial struct {
 }
 
 // Real nodes are replaced, killed and wiped. Every verdict must then have exactly one usage record,
-// or fall into a period that the nodes report as a gap. With PostgreSQL, gaps may cover only the
-// last verdicts before a kill. Without it, they may cover all that were on a lost disk.
+// or fall into a period that the nodes report as a gap. Only the last verdicts before a kill may be
+// lost, with or without PostgreSQL.
 func TestRecords(t *testing.T) {
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
@@ -102,8 +102,7 @@ func TestRecords(t *testing.T) {
 				r.replaceNode(i)
 			}
 
-			mayHaveGaps := database == nil
-			r.assertRecords(mayHaveGaps)
+			r.assertRecords(forbidGaps)
 			if database != nil {
 				database.Stop()
 				for start := time.Now(); time.Since(start) < *outage; {
@@ -174,7 +173,7 @@ func (r *recordsTrial) requestVerdicts(n *localnet.Node, mayBeLost bool) {
 		r.checks = append(r.checks, check{
 			hex.EncodeToString(claims.Handle[:]),
 			v.EvaluatedAt,
-			mayBeLost || r.database == nil,
+			mayBeLost,
 		})
 	}
 }
@@ -227,10 +226,7 @@ func (r *recordsTrial) replaceNode(i int) {
 
 	changeMember := func(what string, n *localnet.Node) {
 		r.waitFor(what, func(context.Context) error {
-			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{
-				ID:          n.Config.Node,
-				LoseRecords: r.database == nil,
-			})
+			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{ID: n.Config.Node})
 		})
 	}
 

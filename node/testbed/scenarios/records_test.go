@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -119,7 +118,7 @@ func TestUsesComeHome(t *testing.T) {
 }
 
 // Each of three nodes answers a query. One node's backup restores all three usage records after
-// every disk is lost. Removing a node then needs --lose-records, and leaves a gap in the records.
+// every disk is lost. A node can then be removed without a gap, because its records have copies.
 func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
@@ -190,21 +189,13 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		time.Sleep(time.Minute) // fake time: the gap of the restore is past
 		change := api.MemberChange{ID: nodes[2].Config.Node}
 		removedAt := trust.TimeOf(time.Now())
-		err = nodes[0].Client.ChangeMember(ctx, operator, "remove", change)
-		if err == nil || !strings.Contains(err.Error(), "--lose-records") {
-			t.Fatalf("removal = %v, want a refusal that names the flag", err)
-		}
-
-		change.LoseRecords = true
 		l.waitFor(ctx, "the removal", func() bool {
 			return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil
 		})
 
-		l.waitFor(ctx, "a gap for the removed node", func() bool {
+		l.waitFor(ctx, "all records and no gap for the removed node", func() bool {
 			return fetchRecordsOfAllNodes() &&
-				slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool {
-					return g.Cause == "lost" && g.Until >= removedAt
-				})
+				!slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool { return g.Until >= removedAt })
 		})
 	})
 }

@@ -107,7 +107,7 @@ func (p *Province) evaluatePilot(pilot PilotState) (*list.Evaluated, error) {
 
 	if nodeCount := len(p.NodeURLs()); nodeCount > 1 {
 		return nil, trust.Refuse(trust.NotReady,
-			"the province has %d nodes, but only one can move; remove the others with `hutong province node remove`, which loses their usage records unless these are in PostgreSQL",
+			"the province has %d nodes, but only one can move; remove the others with `hutong province node remove`",
 			nodeCount)
 	}
 

@@ -113,8 +113,6 @@ func printCreatedProvince(w i18n.Printer, p *province.Province) {
 
 	w.Printf("%s contains the operator's token. Back up this directory, excluding the profiles: only its keys can decrypt the nodes' data, backups and audit logs.\n",
 		pathOf(profile.FileName))
-	w.Printf("Usage records stay on the nodes' disks. That is enough for a pilot; in production, set records.postgres in %s.\n",
-		pathOf(province.SettingsFile))
 	w.Printf("Send %s to the national coordinator. When you receive the national list, run `hutong province join national.json --digest DIGEST`.\n",
 		pathOf(province.RequestFile))
 }

@@ -1,0 +1,245 @@
+package records
+
+import (
+	"context"
+	"encoding/binary"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func countRows(section *local.Section, kind row.Kind) (count int64) {
+	for bucket, stats := range section.Stats() {
+		if bucket.Kind == kind {
+			count += stats.Rows
+		}
+	}
+
+	return count
+}
+
+// assertVerdictRows checks how many records of verdicts the running nodes have in all.
+func (c *testCluster) assertVerdictRows(wantOriginals, wantCopies int64) {
+	c.t.Helper()
+	var originals, copies int64
+	for _, m := range c.running {
+		originals += countRows(m.store.Section, row.KindVerdict)
+		for _, held := range m.heldCopies.all() {
+			copies += countRows(held.section, row.KindVerdict)
+		}
+	}
+
+	if originals != wantOriginals || copies != wantCopies {
+		c.t.Errorf("originals, copies = %d, %d, want %d, %d", originals, copies, wantOriginals, wantCopies)
+	}
+}
+
+func assertRecordCount(t *testing.T, result FindResult, want int) {
+	t.Helper()
+	if len(result.Records) != want {
+		t.Errorf("len(Records) = %d, want %d", len(result.Records), want)
+	}
+}
+
+// newRecordsOfSubjectB returns count records from Zhejiang.
+func newRecordsOfSubjectB(count int, at trust.Time) []wire.UsageRecord {
+	records := make([]wire.UsageRecord, count)
+	for i := range records {
+		records[i] = newRecordFrom(zhejiang, subjectB, recordID(0), at)
+		binary.BigEndian.PutUint32(records[i].ID[:], uint32(i))
+	}
+
+	return records
+}
+
+// Each node stores a verdict, a query and a week-old delivery. The nodes then lose their disks, one
+// after the other. No record is lost or doubled, and the gaps cover only the time of each loss.
+func TestRecordsSurviveTheLossOfEachDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+		advanceClock(time.Minute)
+		weekAgo := currentTime() - 7*oneDay
+		for i, id := range c.members {
+			c.node(id).RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+			c.node(id).mustReceive(newRecordFrom(zhejiang, subjectA, recordID(i), weekAgo))
+			queryRecord := newRecordFrom(zhejiang, subjectA, recordID(i), currentTime())
+			trusttest.Must(c.node(id).StoreQueryRecords([]wire.UsageRecord{queryRecord}))
+		}
+
+		advanceClock(2 * time.Second)
+		for i, id := range c.members {
+			lostAt := currentTime()
+			c.killAndWipeDisk(id)
+			assertRecordCount(t, c.node(c.members[(i+2)%3]).mustFind(subjectA), 9)
+
+			c.start(id)
+			advanceClock(time.Minute)
+			result := c.node(id).mustFind(subjectA)
+			assertRecordCount(t, result, 9)
+			assertGap(t, result, shanghai, lostAt, gapLost)
+			assertNoGap(t, result, zhejiang, weekAgo)
+			c.assertVerdictRows(6, 6)
+		}
+	})
+}
+
+// A record that waits for an unreachable province outlives its node's disk, and no copy of it
+// remains once it is delivered.
+func TestUndeliveredRecordSurvives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		home := openManager(t, zhejiang, defaultConfig)
+		network := newBrokenNetwork(home)
+		c := startNodesABC(t, shanghai, network, defaultConfig)
+		c.node("a").RecordVerdict(newVerdictOnLicenceOf(zhejiang, subjectB, verdict.Valid), noRequester)
+		advanceClock(3 * time.Second)
+		c.killAndWipeDisk("a")
+		c.start("a")
+		advanceClock(time.Minute)
+		network.repair()
+		advanceClock(time.Minute)
+
+		assertRecordCount(t, trusttest.Must(home.Find(t.Context(), newUsageQuery(zhejiang, subjectB, 9))), 1)
+		for id, m := range c.running {
+			for _, held := range m.heldCopies.all() {
+				if queues := trusttest.Must(held.section.OldestByQueue()); len(queues) > 0 {
+					t.Errorf("node %s still has copies in the queues %v", id, queues)
+				}
+			}
+		}
+	})
+}
+
+// The holder hangs while more records arrive than the backlog takes. No verdict or query waits for
+// the holder, which gets each record once when it responds again.
+func TestBacklogOfCopiesIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+		advanceClock(time.Minute)
+		c.withLock(func() {
+			c.onCall = func(ctx context.Context, _, kind string) error {
+				if kind != callCopy {
+					return nil
+				}
+
+				<-ctx.Done()
+				return ctx.Err()
+			}
+		})
+
+		advanceClock(idleFlushInterval + time.Second) // a call hangs now
+		const count = maxCopyBacklog + 2
+		records := newRecordsOfSubjectB(count, currentTime())
+		c.node("a").mustReceive(records[:maxCopyBacklog]...)
+		c.node("a").mustReceive(records[maxCopyBacklog:]...)
+
+		startedAt := time.Now()
+		c.node("a").RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+		trusttest.Must(c.node("a").StoreQueryRecords(newRecordsOfSubjectB(1, currentTime())))
+		if waited := time.Since(startedAt); waited != 0 {
+			t.Errorf("a verdict and a query waited %v of fake time, want 0", waited)
+		}
+
+		synctest.Wait()
+		if got := len(c.node("a").copySender.backlog); got > maxCopyBacklog {
+			t.Errorf("len(backlog) = %d, want at most %d", got, maxCopyBacklog)
+		}
+
+		c.withLock(func() { c.onCall = nil })
+		advanceClock(2 * copyTimeout)
+		c.assertVerdictRows(count+1, count+1)
+	})
+}
+
+// refuseCallsForCopies answers like a member that does not know these calls.
+func refuseCallsForCopies(_ context.Context, _, kind string) error {
+	if kind == callCopy || kind == callCoverage || kind == callReleaseCopies {
+		return trust.Refuse(trust.Malformed, "unknown call %.100q", kind)
+	}
+
+	return nil
+}
+
+// Members that do not know the calls for copies get none, and a loss is then reported in full. Once
+// they know the calls, the existing records are copied.
+func TestMembersWithoutCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+		c.withLock(func() { c.onCall = refuseCallsForCopies })
+		weekAgo := currentTime() - 7*oneDay
+		c.node("a").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), weekAgo))
+		c.node("b").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(2), weekAgo))
+		c.killAndWipeDisk("a")
+		c.start("a")
+		advanceClock(time.Minute)
+		assertGap(t, c.node("c").mustFind(subjectA), zhejiang, weekAgo, gapLost)
+		c.assertVerdictRows(1, 0)
+
+		c.withLock(func() { c.onCall = nil })
+		advanceClock(time.Minute)
+		c.assertVerdictRows(1, 1)
+	})
+}
+
+// Copies move when a member joins or restarts, and all but one node can be removed without a loss.
+func TestCopiesFollowTheMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+		for _, id := range c.members {
+			c.node(id).RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+		}
+
+		advanceClock(time.Minute)
+		c.join("d")
+		c.stop("b")
+		c.start("b")
+		advanceClock(time.Minute)
+		c.assertVerdictRows(3, 3)
+
+		for _, id := range []string{"a", "b", "c"} {
+			trusttest.Must(0, c.removeMemberVia(id, "d", keepRecords))
+			advanceClock(time.Minute)
+			assertCountWithoutGaps(t, c.node("d").mustFind(subjectA), 3)
+		}
+
+		c.assertVerdictRows(3, 0)
+	})
+}
+
+func TestCopiesExpireWithTheirOriginals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		advanceClock(24*time.Hour - 2*time.Minute) // a day expires in two minutes
+		c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+		c.node("a").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), currentTime()-180*oneDay+1))
+		advanceClock(time.Minute)
+		c.assertVerdictRows(1, 1)
+
+		advanceClock(2 * cleanupInterval)
+		c.assertVerdictRows(0, 0)
+	})
+}
+
+// Node b has room for its own records, but not also for the copies of a's newer ones. If a's
+// disk is lost afterwards, the evicted day is a gap.
+func TestCopiesAreEvictedFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startNodesABC(t, shanghai, noDeliverer, func(cfg *Config) { cfg.MaxBytes = 10_000 })
+		yesterday := currentTime() - oneDay
+		c.node("a").mustReceive(newRecordsOfSubjectB(100, yesterday)...)
+		c.node("b").mustReceive(newRecordsOfSubjectB(100, yesterday-oneDay)...)
+		advanceClock(2 * cleanupInterval)
+		c.assertVerdictRows(200, 100)
+		assertCountWithoutGaps(t, c.node("c").mustFind(subjectB), 200)
+
+		c.killAndWipeDisk("a")
+		c.start("a")
+		advanceClock(time.Minute)
+		assertGap(t, c.node("c").mustFind(subjectB), zhejiang, yesterday, gapLost)
+	})
+}
