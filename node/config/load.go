@@ -69,6 +69,7 @@ func LoadForDir(path, targetDir string) (*Config, error) {
 		&cfg.Federation.Directory,
 		&cfg.Keys.Server,
 		&cfg.Keys.PassphraseFile,
+		&cfg.Backup.Dir,
 		&cfg.Audit.Dir,
 		&cfg.Audit.Checkpoint,
 	) {

@@ -70,15 +70,33 @@ func (r *report) checkMetrics(samples map[string]float64, now trust.Time) {
 			advice{WhoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
 	}
 
-	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {
+	r.checkBackups(samples, now)
+}
+
+// checkBackups reports why the daily backup failed, or else that no recent backup exists.
+func (r *report) checkBackups(samples map[string]float64, now trust.Time) {
+	dueAt, hasDueTime := samples["hutong_backup_due_timestamp_seconds"]
+	switch {
+	case samples[`hutong_backup_failing{reason="space"}`] > 0:
+		r.addTask(LevelWarning, "backup",
+			"the daily backup was skipped, because it would leave less than a fifth of its disk free",
+			advice{
+				WhoAdministrator,
+				"Make room on that disk, or set backup.dir to a folder on a larger one (docs/operate/backup.md). The node tries again every hour.",
+			})
+	case samples[`hutong_backup_failing{reason="error"}`] > 0:
+		r.addTask(LevelWarning, "backup", "the daily backup failed",
+			advice{
+				WhoAdministrator,
+				"The node's log has the error. Check that the node can write to backup.dir (docs/operate/backup.md). It tries again every hour.",
+			})
+	case hasDueTime && dueAt < float64(now):
 		task := r.addTask(LevelWarning, "backup", "this node has no record of a cluster backup in the last two days",
 			advice{
 				WhoOperator,
-				"Run the command now, in the key directory or with an operator's profile, and schedule it to run once a day.",
+				"A node that has the province's data saves a backup by itself within five minutes. If this task stays, run the command, in the key directory or with an operator's profile.",
 			})
-
-		// A backup never overwrites a file. The command avoids "%", which is special in a crontab.
-		task.Command = "hutong backup save daily-$(date -I).backup"
+		task.Command = "hutong backup save manual-$(date -I).backup" // a backup never overwrites a file
 	}
 }
 

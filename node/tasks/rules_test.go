@@ -148,6 +148,8 @@ func TestNodeRules(t *testing.T) {
 		"a fifth of the disk is free": {withMetrics("hutong_disk_free_bytes 2e10\nhutong_disk_size_bytes 1e11"), ""},
 		"few files are open":          {withMetrics("process_open_fds 800\nprocess_max_fds 1024"), ""},
 		"the file limit is unknown":   {withMetrics("process_open_fds 800"), ""},
+		"a backup was skipped":        {withMetrics(`hutong_backup_failing{reason="space"} 1`), "warning backup"},
+		"a backup failed":             {withMetrics(`hutong_backup_failing{reason="error"} 1`), "warning backup"},
 		"a backup is due":             {withMetrics("hutong_backup_due_timestamp_seconds 1"), "warning backup"},
 		"a store is overloaded": {
 			withMetrics(`hutong_store_failing{cause="busy",store="a"} 1`), "warning store-busy",

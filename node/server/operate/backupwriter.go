@@ -18,7 +18,7 @@ const backupInterval = 48 * time.Hour
 
 // A BackupState is what one node knows of the backups of its cluster.
 type BackupState struct {
-	Last         trust.Time `json:"last,omitzero"`         // when a member last sent a whole backup
+	Last         trust.Time `json:"last,omitzero"`         // when this node saved, or a member sent, a whole backup
 	Bytes        int64      `json:"bytes,omitzero"`        // size of that backup
 	SendingBytes int64      `json:"sendingBytes,omitzero"` // progress of a backup that this node is sending
 }
@@ -73,7 +73,7 @@ func (b *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
 	return label, err
 }
 
-// recordBackup notes that a member has just sent a whole backup of size bytes.
+// recordBackup notes that a whole backup of size bytes has just been saved or sent.
 func (b *backupWriter) recordBackup(size int64) {
 	newState := BackupState{Last: b.now(), Bytes: size}
 

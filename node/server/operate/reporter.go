@@ -58,6 +58,7 @@ type Reporter struct {
 	history             *metricsHistory
 	checkHistory        *checkHistory
 	backupWriter        *backupWriter
+	backupFailing       *prometheus.GaugeVec
 	tickets             ticketStore
 	publicationDuration prometheus.Histogram
 	doubtMonitor        *doubtMonitor
@@ -82,7 +83,14 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 			feature.NewCallHandler(callBackupSent, r.handleBackupSent),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.RunAll(ctx, r.history.Run, r.checkHistory.Run, r.measurePublications, r.doubtMonitor.run)
+			return feature.RunAll(
+				ctx,
+				r.history.Run,
+				r.checkHistory.Run,
+				r.measurePublications,
+				r.doubtMonitor.run,
+				r.saveDailyBackups,
+			)
 		},
 		Close: func() error {
 			r.checkHistory.Save()
@@ -98,10 +106,12 @@ func (r *Reporter) open(host *feature.Host) error {
 	r.checkHistory = openCheckHistory(filepath.Join(host.Config.DataDir, CheckCountsFileName), host.Clock, host.Log)
 	r.backupWriter = newBackupWriter(
 		filepath.Join(host.Config.DataDir, LastBackupFileName),
-		r.writeRegistryBackup,
+		func(w io.Writer) (backup.Label, error) { return r.writeRegistryBackup(context.Background(), w) },
 		host.Now,
 		host.Log,
 	)
+	r.backupFailing = factory.NewGaugeVec(backupFailingOpts, []string{"reason"})
+	r.resetBackupFailing()
 	r.doubtMonitor = newDoubtMonitor(host.RegistryReader, factory, host.Log)
 	r.publicationDuration = factory.NewHistogram(prometheus.HistogramOpts{
 		Name:    "hutong_publication_seconds",
@@ -154,12 +164,12 @@ func (r *Reporter) handleBackupSent(_ context.Context, size int64) (bool, error)
 	return true, nil
 }
 
-func (r *Reporter) writeRegistryBackup(w io.Writer) (backup.Label, error) {
+func (r *Reporter) writeRegistryBackup(ctx context.Context, w io.Writer) (backup.Label, error) {
 	if r.cfg.UsageRecords == nil {
 		return r.host.Registry.WriteBackup(w, nil)
 	}
 
-	return r.host.Registry.WriteBackup(w, r.cfg.UsageRecords.Backup(context.Background()))
+	return r.host.Registry.WriteBackup(w, r.cfg.UsageRecords.Backup(ctx))
 }
 
 // DoubtWarnings returns one line for each province with a status in doubt.
