@@ -39,6 +39,7 @@ type Target struct {
 	AllowNewConfigKey bool // accept a different config key
 	AllowReplaceNode  bool // accept the bundle of a different node, if the installed node has no data left
 	// CheckConfig opens the files of the new configuration. Nothing is replaced unless it succeeds.
+	// It leaves the passphrase and the key server that opened them in the configuration's Keys.
 	CheckConfig func(*config.Config) error
 	// MoveData converts the node's data if the new configuration pins a different federation. It runs
 	// after all checks, and no file is replaced unless it succeeds. If it is nil, such a bundle is refused.
@@ -52,10 +53,10 @@ type InstallResult struct {
 	Pin     string   `json:"pin,omitzero"`     // set if the configuration is signed
 	Removed []string `json:"removed,omitzero"` // files that the bundle no longer has
 	Edited  []string `json:"edited,omitzero"`  // files that were changed or added on the machine
-	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited and SubjectKeys
+	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited and KeptKeys
 
-	SubjectKeys []string `json:"subjectKeys,omitzero"` // subject key files that may be missing from the bundle
-	FormerData  string   `json:"formerData,omitzero"`  // after a move to a different federation, the pilot's data
+	KeptKeys   []string `json:"keptKeys,omitzero"`   // subject keys and newest keys that may be missing from the bundle
+	FormerData string   `json:"formerData,omitzero"` // after a move to a different federation, the pilot's data
 }
 
 // An installation holds the state of one call to Install.
@@ -110,6 +111,7 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 		inst.stageFiles,
 		inst.checkDataDir,
 		inst.checkStagedConfig,
+		inst.checkKeys,
 		inst.backUpLocalFiles,
 		inst.createDataHome,
 		inst.moveData,
@@ -217,7 +219,7 @@ func (in *installation) checkStagedConfig() error {
 }
 
 // backUpLocalFiles copies the files that match neither the installed bundle nor the new one, and
-// the subject keys that could be lost. It also records which files must be removed.
+// the keys that could be lost. It also records which files must be removed.
 func (in *installation) backUpLocalFiles() error {
 	entries, err := os.ReadDir(in.Target.Dir)
 	if err != nil {
@@ -246,8 +248,7 @@ func (in *installation) backUpLocalFiles() error {
 		if !isUnmodified && !bytes.Equal(content, newContent) {
 			in.Edited = append(in.Edited, name)
 			backups[name] = content
-		} else if in.mayLoseSubjectKey(name) {
-			in.SubjectKeys = append(in.SubjectKeys, name)
+		} else if slices.Contains(in.KeptKeys, name) {
 			backups[name] = content
 		}
 	}

@@ -173,7 +173,7 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 		"head-2.pem":          "two",
 		"sync.token":          "mine",
 		"edited-1/node.yaml":  "edited\r\n",
-		"edited-1/head-1.pem": "",
+		"edited-1/head-1.pem": "one", // it was the newest head key
 	} {
 		if got := files[filepath.Join(at.Dir, path)]; got != want {
 			t.Errorf("%s = %q, want %q", path, got, want)

@@ -97,31 +97,3 @@ func TestBindingVouchesOnlyForItsOwnKindOfKey(t *testing.T) {
 		}
 	}
 }
-
-func TestBundleMustKeepTheSubjectKeys(t *testing.T) {
-	protector := quickProtector("passphrase")
-	createKey := func(dir string, protector keyfile.Protector) string {
-		path := filepath.Join(dir, "subject-1.pem")
-		trusttest.Must(keyfile.CreateSubjectKey(path, protector))
-		return path
-	}
-
-	nodeDir, otherPassphraseDir := t.TempDir(), t.TempDir()
-	installedKey := createKey(nodeDir, protector)
-	otherCopysKey := createKey(t.TempDir(), protector)
-	createKey(otherPassphraseDir, quickProtector("earlier"))
-	for name, test := range map[string]struct {
-		dir     string
-		staged  []string
-		wantErr string
-	}{
-		"a first installation":             {t.TempDir(), []string{"not opened"}, ""},
-		"an additional key":                {nodeDir, []string{installedKey, otherCopysKey}, ""},
-		"another key with the same name":   {nodeDir, []string{otherCopysKey}, "is missing subject key"},
-		"keys under an earlier passphrase": {otherPassphraseDir, []string{installedKey}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			assertErrorContains(t, CheckKeepsSubjectKeys(test.dir, test.staged, protector), test.wantErr)
-		})
-	}
-}

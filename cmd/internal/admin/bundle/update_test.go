@@ -84,14 +84,14 @@ func TestWhichBundleMayFollow(t *testing.T) {
 		"an old copy brings back the stolen secret": {
 			installed: withFiles("secret-1.pem", "secret-2.pem"),
 			next:      withFiles("secret-1.pem"),
-			wantErr:   "has cluster secret 1, but secret 2 has replaced it",
+			wantErr:   "newest secret key, which is in secret-2.pem",
 		},
 		"a new config key does not excuse the stolen secret": {
 			installed: withFiles("secret-2.pem"),
 			next:      withFiles("secret-1.pem"),
 			signers:   []*sm2sig.PrivateKey{otherKey, configKey},
 			prepare:   allowNewKey,
-			wantErr:   "has cluster secret 1",
+			wantErr:   "newest secret key",
 		},
 		"a rebuilt cluster starts with secret 1": {
 			installed: withFiles("secret-2.pem"),
@@ -233,20 +233,20 @@ func TestNodeLearnsWhichBundleIsInstalled(t *testing.T) {
 
 func TestWhichFilesAreKept(t *testing.T) {
 	for name, test := range map[string]struct {
-		next            func(*Bundle)
-		wantSubjectKeys []string
+		next         func(*Bundle)
+		wantKeptKeys []string
 	}{
 		"the subject key stays":      {withFiles("subject-1.pem"), nil},
 		"the subject key is missing": {nil, []string{"subject-1.pem"}},
 	} {
 		at := newInstalledTarget(t)
-		trusttest.Must(newBundle(t, withFiles("subject-1.pem", "storage-1.pem")).Install(at))
+		trusttest.Must(newBundle(t, withFiles("subject-1.pem")).Install(at))
 		result := trusttest.Must(newBundle(t, test.next).Install(at))
-		if !slices.Equal(result.SubjectKeys, test.wantSubjectKeys) {
-			t.Errorf("%s: kept subject keys = %q, want %q", name, result.SubjectKeys, test.wantSubjectKeys)
+		if !slices.Equal(result.KeptKeys, test.wantKeptKeys) {
+			t.Errorf("%s: KeptKeys = %q, want %q", name, result.KeptKeys, test.wantKeptKeys)
 		}
 
-		if got, want := result.KeptIn != "", test.wantSubjectKeys != nil; got != want {
+		if got, want := result.KeptIn != "", test.wantKeptKeys != nil; got != want {
 			t.Errorf("%s: KeptIn = %q, want a directory: %t", name, result.KeptIn, want)
 		}
 	}

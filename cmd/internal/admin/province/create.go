@@ -204,7 +204,7 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 	}
 
 	for _, kind := range kinds {
-		p.Keys = append(p.Keys, p.nextKeyEntry(p.dir, kind, ""))
+		p.Keys = append(p.Keys, p.nextKeyEntry(p.dir, kind, "", 1))
 	}
 
 	// Each key costs a key derivation, so they are made in parallel.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -90,18 +91,19 @@ func (s *State) newestKey(kind KeyKind, mirrorName string) (k Key) {
 	return k
 }
 
-// nextKeyEntry chooses the file name for the next key of a kind. It skips any file left by an
-// interrupted command.
-func (s *State) nextKeyEntry(dir string, kind KeyKind, mirrorName string) Key {
+// nextKeyEntry chooses the file name for the next key of a kind. Its number is at least minNumber, and
+// higher than that of each recorded key, because nodes take the highest for the newest. It skips any
+// file left by an interrupted command.
+func (s *State) nextKeyEntry(dir string, kind KeyKind, mirrorName string, minNumber int) Key {
 	fileFormat := "keys/" + string(kind) + "-%d.pem"
-	number := len(s.keysOf(kind, mirrorName)) + 1
 	if mirrorName != "" {
 		fileFormat = machineFile(mirrorName, filepath.Base(fileFormat))
 	}
 
-	// Skip the names of recorded keys, whose files may be offline.
-	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(fileFormat, number) }) {
-		number++
+	recordedKeys := s.keysOf(kind, mirrorName)
+	number := max(minNumber, len(recordedKeys)+1)
+	for _, k := range recordedKeys {
+		number = max(number, config.KeyKind(kind).Number(k.File)+1)
 	}
 
 	k := Key{Kind: kind, Mirror: mirrorName, File: keydir.UnusedName(dir, fileFormat, number)}
@@ -148,7 +150,7 @@ func (p *Province) addKey(
 		return key, nil, err
 	}
 
-	key = p.nextKeyEntry(p.dir, kind, mirrorName)
+	key = p.nextKeyEntry(p.dir, kind, mirrorName, 1)
 	err = p.updateState(func(s *State) (err error) {
 		privateKey, err = key.generate(p.dir, protector)
 		s.Keys = append(s.Keys, key)

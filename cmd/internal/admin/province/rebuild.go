@@ -85,7 +85,7 @@ func (s *State) addSubjectKeys(dir string, keys []*statuslog.SubjectKey, protect
 			continue
 		}
 
-		k := s.nextKeyEntry(dir, SubjectKey, "")
+		k := s.nextKeyEntry(dir, SubjectKey, "", 1)
 		k.ID = trust.KeyID(key.Digest())
 		if err := keyfile.SaveSubjectKey(filepath.Join(dir, k.File), key, protector); err != nil {
 			return err

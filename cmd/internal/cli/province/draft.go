@@ -226,7 +226,7 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 	}
 
 	if subjectKeys != nil {
-		if err := importSubjectKeys(c, p, subjectKeys); err != nil {
+		if err := oldNode.importKeys(c, p, subjectKeys); err != nil {
 			return err
 		}
 	}
@@ -258,7 +258,7 @@ func restoreSettings(
 		return nodeAhead.Settings(c.Context(), token)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the province settings: %w; retry with --token-file and any remaining operator token, such as a colleague's or the backup job's. As a last resort, if no token is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy of the key directory was made",
+		return nil, fmt.Errorf("reading the province settings: %w; retry with --token-file and any remaining operator token, such as a colleague's. As a last resort, if no token is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy of the key directory was made",
 			err)
 	}
 

@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// oldNodeFlags locate the files of a node that has subject keys which are missing from the key
-// directory.
+// oldNodeFlags locate the files of a node that has keys which are missing from the key directory.
 type oldNodeFlags struct {
 	dir, passphraseFile, keyServer string
 }
@@ -24,7 +23,7 @@ func addOldNodeFlags(c *cobra.Command) *oldNodeFlags {
 	flags := new(oldNodeFlags)
 	f := c.Flags()
 	f.StringVar(&flags.dir, "old-node", "",
-		"if the key directory was lost: import the subject keys from this copy of a node's /etc/hutong")
+		"if the key directory was lost: import the missing keys from this copy of a node's /etc/hutong")
 	f.StringVar(&flags.passphraseFile, "old-passphrase-file", "",
 		"with --old-node: a copy of that node's /run/hutong/passphrase")
 	f.StringVar(&flags.keyServer, "old-key-server", "",
@@ -81,16 +80,32 @@ func (o *oldNodeFlags) openProtector() (protector keyfile.Protector, err error) 
 	return protector, err
 }
 
-// importSubjectKeys stores keys in the directory, and writes bundles that contain them.
-func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog.SubjectKey) error {
+// importKeys stores subjectKeys and the old node's other keys in the directory, and writes bundles that
+// contain them.
+func (o *oldNodeFlags) importKeys(c *cobra.Command, p *province.Province, subjectKeys []*statuslog.SubjectKey) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
 	defer protector.Close()
 
-	if err := p.ImportSubjectKeys(keys, protector); err != nil {
+	if err := p.ImportSubjectKeys(subjectKeys, protector); err != nil {
 		return err
+	}
+
+	oldProtector, err := o.openProtector()
+	if err != nil {
+		return err
+	}
+	defer oldProtector.Close()
+
+	importedKeys, err := p.ImportNodeKeys(o.dir, oldProtector, protector, cli.Now())
+	if err != nil {
+		return err
+	}
+
+	for _, key := range importedKeys {
+		cli.PreviewPrinter(c).Printf("imported the node's key %s as %s\n", key.ID.Short(), key.File)
 	}
 
 	newBundles, err := writeOutdatedBundles(c, p, protector)
