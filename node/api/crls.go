@@ -42,7 +42,7 @@ type CRLPartition struct {
 
 	// the next update time of the last delta CRL in the log, if any
 	DeltaNextUpdate trust.Time `json:"deltaNextUpdate,omitzero"`
-	// addresses that appear in the certificates or the CRL, but not in the trust list
+	// addresses that appear in the certificates or the CRL, but are not fetched
 	Unlisted []string `json:"unlisted,omitzero"`
 }
 

@@ -101,7 +101,7 @@ func TestDeltaCRLs(t *testing.T) {
 		"two-points": "Fix the failing address",
 		"freshest":   "Fix the failing address",
 		"copies":     "Fix the failing address",
-		"by-the-crl": "Add " + web.URL + "/3-delta",
+		"by-the-crl": "Fix the failing address",
 		"directory":  "Ask the CA",
 	} {
 		assertHealthAndVerdict(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
@@ -113,10 +113,11 @@ func TestDeltaCRLs(t *testing.T) {
 	empty := w.ca.withExtensions(deltaIndicator).issueEmptyCRL(noPoint, 2)
 	files.Store("1-delta", empty)
 	files.Store("2-delta", empty)
+	files.Store("3-delta", empty)
 	files.Store("4-copy", plain)
 	w.must(w.slapd.PutDeltaCRL(taxDN, w.ca.withExtensions(deltaIndicator).issueEmptyCRL(taxDN, 2)))
 	fetchAll()
-	for _, id := range []string{"two-points", "freshest", "copies", "directory"} {
+	for _, id := range []string{"two-points", "freshest", "by-the-crl", "copies", "directory"} {
 		assertHealthAndVerdict(id, api.CRLFresh, "", verdict.Valid, noCRLFinding)
 	}
 
@@ -136,10 +137,11 @@ func TestDeltaCRLs(t *testing.T) {
 
 	files.Store("1-delta", deltaRevoking("two-points", ""))
 	files.Store("2-delta", deltaRevoking("freshest", web.URL+"/2-delta"))
+	files.Store("3-delta", deltaRevoking("by-the-crl", ""))
 	files.Store("2", plain)
 	w.must(w.slapd.PutDeltaCRL(taxDN, deltaRevoking("directory", taxDN)))
 	fetchAll()
-	for _, id := range []string{"two-points", "freshest", "directory"} {
+	for _, id := range []string{"two-points", "freshest", "by-the-crl", "directory"} {
 		assertHealthAndVerdict(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
 	}
 

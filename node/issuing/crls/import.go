@@ -19,6 +19,7 @@ const maxEventsPerStep = 64 * statuslog.MaxEvents
 
 var (
 	errOnlyCAs        = errors.New("the LDAP entry has only a CRL of CAs (authorityRevocationList)")
+	errNoDelta        = errors.New("the complete CRL names this address for its delta CRL, but the address has none")
 	errAmbiguousEntry = errors.New("several LDAP entries below the address have a CRL from this CA; list the address of the correct entry")
 	errWrongPartition = errors.New("the address belongs to a different CRL partition from the one that the certificate names, and the CRL does not name its partition")
 )
@@ -76,6 +77,14 @@ func (s *scheduler) importForPartition(
 ) (imported importedCRLs, err error) {
 	completeCRLs := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return f.crl.IsDelta })
 	deltas := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return !f.crl.IsDelta })
+	if target.isDelta {
+		if len(deltas) == 0 {
+			return imported, errNoDelta
+		}
+
+		completeCRLs = nil // such a CRL could be that of a different partition
+	}
+
 	isForeignAddress := false // a delta CRL often has an entry of its own
 	if len(completeCRLs) > 0 {
 		isForeignAddress = slices.Contains(target.partition.ForeignAddresses, target.address)

@@ -486,8 +486,46 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	}
 }
 
+// namingDelta adds the extension freshestCRL to a CRL.
+func namingDelta(template certs.CRLTemplate, address string) certs.CRLTemplate {
+	freshest := der.Sequence(der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(address))))))
+	template.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 46}, Value: freshest}}
+	return template
+}
+
+// The trust list has only the addresses of the complete CRLs. An address that one of them names is
+// fetched too, but only a delta CRL counts there.
+func TestDeltaCRLThatACRLNamesIsRead(t *testing.T) {
+	f := newFetchFixture(t)
+	sign := f.world.CA.SignCRL
+	for id, namedCRL := range map[string]certs.CRLTemplate{
+		"delta":    asDelta(f.crlRevoking(2)),
+		"complete": f.crlRevoking(2),
+	} {
+		namedAddress := f.web.serveFile("/named-"+id, sign(namedCRL))
+		f.addAnchor(id, certs.Template{}, f.web.serveFile("/"+id, sign(namingDelta(f.crlRevoking(1), namedAddress))))
+	}
+
+	f.startNodeAt("127.0.0.1:7101")
+	partitions := f.waitForFetches()
+	for id, want := range map[string]api.CRLHealth{"delta": api.CRLFresh, "complete": api.CRLPartial} {
+		p := partitions[id]
+		if p.Health != want {
+			t.Errorf("the CRL of %s: Health = %s, want %s", id, p.Health, want)
+		}
+
+		if len(p.Addresses) != 2 {
+			t.Fatalf("the CRL of %s: Addresses = %+v, want the listed and the named one", id, p.Addresses)
+		}
+
+		if got := p.Addresses[1].Error != ""; got != (id == "complete") {
+			t.Errorf("the named address of %s has the error %q", id, p.Addresses[1].Error)
+		}
+	}
+}
+
 // A CRL's health depends on its age, on whether its anchor has expired, and on whether its delta
-// CRLs are fetched. Extension 2.5.29.46 names the address of a delta CRL.
+// CRLs are fetched.
 func TestHealthOfFetchedCRLs(t *testing.T) {
 	const hour = 3600
 	f := newFetchFixture(t)
@@ -495,10 +533,8 @@ func TestHealthOfFetchedCRLs(t *testing.T) {
 	serveCRL := func(path string, n int) string { return f.web.serveFile(path, sign(f.crlRevoking(n))) }
 
 	// A CRL lasts a day, and so does the grace period.
-	unread := f.web.url + "/delta"
-	freshest := der.Sequence(der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(unread))))))
-	namesDelta := f.crlRevoking(1)
-	namesDelta.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 46}, Value: freshest}}
+	const unread = "ftp://ca.example/delta"
+	namesDelta := namingDelta(f.crlRevoking(1), unread)
 
 	f.addAnchor("plain", certs.Template{}, serveCRL("/plain", 1))
 	f.addAnchor("expiring", certs.Template{NotAfter: f.now + hour}, serveCRL("/expiring", 1))

@@ -25,7 +25,7 @@ type leaderResults struct {
 type fetchResult struct {
 	At, Success     int64 // Unix times of the last attempt and the last success
 	Fault           string
-	Pending         bool // an operator has requested another fetch
+	Pending         bool // the first fetch, or one that an operator has requested, is not complete
 	Complete, Delta bool
 	DeltaAddresses  []string
 }
@@ -47,7 +47,7 @@ func (s *scheduler) serveFetchResults(_ context.Context, fetchNow bool) (leaderR
 			At:             int64(state.attemptedAt),
 			Success:        int64(state.succeededAt),
 			Fault:          state.errorText,
-			Pending:        state.fetchNowCount < s.fetchNowCount,
+			Pending:        state.fetchNowCount < s.fetchNowCount || state.attemptedAt.IsZero(),
 			Complete:       state.gotComplete,
 			Delta:          state.gotDelta,
 			DeltaAddresses: state.deltaAddresses,
@@ -144,10 +144,16 @@ func describePartition(partition *registry.CRLPartition, results map[targetID]fe
 	}
 
 	advertisedAddresses := partition.RepresentativeCertificate().CRLAddresses()
-	for _, address := range partition.Addresses {
-		lastFetch, wasTried := results[targetIDOf(partition, address)]
+	var fetchedAddresses []string
+	for _, target := range targetsOf(partition, func(id targetID) []string { return results[id].DeltaAddresses }) {
+		lastFetch, wasTried := results[target.id]
+		if target.isDelta && !wasTried {
+			continue // the leader does not fetch it
+		}
+
+		fetchedAddresses = append(fetchedAddresses, target.address)
 		report.Addresses = append(report.Addresses, api.CRLAddress{
-			Address:     address,
+			Address:     target.address,
 			LastSuccess: trust.Time(lastFetch.Success),
 			LastAttempt: trust.Time(lastFetch.At),
 			Error:       lastFetch.Fault,
@@ -160,7 +166,7 @@ func describePartition(partition *registry.CRLPartition, results map[targetID]fe
 
 	for _, address := range advertisedAddresses {
 		isSamePoint := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
-		if !slices.ContainsFunc(partition.Addresses, isSamePoint) &&
+		if !slices.ContainsFunc(fetchedAddresses, isSamePoint) &&
 			!slices.ContainsFunc(report.Unlisted, isSamePoint) {
 			report.Unlisted = append(report.Unlisted, replaceUnprintable(address))
 		}

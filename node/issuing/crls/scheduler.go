@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,6 +33,7 @@ const (
 	meanBytesPerSecond  = 16 << 10 // a large CRL is fetched less often, to spare its server
 	maxFetchesPerServer = 2        // concurrent fetches
 	maxFetches          = 16       // concurrent fetches across all servers
+	maxDeltaAddresses   = 8        // of one partition, in addition to its listed addresses
 )
 
 // A targetID identifies one address of one CRL partition. It is an SM3 digest that stays the same
@@ -51,7 +53,8 @@ type fetchJob struct {
 type fetchTarget struct {
 	id        targetID
 	partition *registry.CRLPartition
-	address   string // as listed
+	address   string // as listed, or as the complete CRL names it
+	isDelta   bool   // the address is not listed, so only a delta CRL is accepted from it
 }
 
 // A fetchState holds the outcome of a target's last fetch and the time of its next.
@@ -78,12 +81,13 @@ type scheduler struct {
 
 	// Owned by run.
 	trustList *list.Indexed
-	jobs      []*fetchJob // derived from trustList
+	jobs      []*fetchJob // derived from trustList and from the fetched CRLs
 
 	mu            sync.Mutex
 	fetchNowCount int // counts the operators' requests to fetch now
 	busyServers   map[string]bool
 	fetchStates   map[targetID]fetchState
+	needsPlanning bool // a CRL names different delta CRLs than before
 }
 
 func (s *scheduler) open(h *feature.Host, f *fetcher, refreshInterval time.Duration) {
@@ -133,8 +137,8 @@ func (s *scheduler) wakeUp() {
 	}
 }
 
-// planJobs derives the jobs from the trust list, and forgets the state of other targets. A node
-// that does not lead has no jobs.
+// planJobs derives the jobs from the trust list and from the delta CRLs that fetched CRLs name, and
+// forgets the state of other targets. A node that does not lead has no jobs.
 func (s *scheduler) planJobs() {
 	var trustList *list.Indexed
 	view := s.host.Registry.View()
@@ -143,44 +147,70 @@ func (s *scheduler) planJobs() {
 		trustList = localProvince.List
 	}
 
-	if trustList == s.trustList {
-		return
-	}
-
-	s.trustList = trustList
-	s.jobs = nil
-	if trustList != nil {
-		s.jobs = jobsOf(localProvince.CRLPartitions())
-	}
-
-	listedTargets := map[targetID]bool{}
-	for _, j := range s.jobs {
-		for _, target := range j.targets {
-			listedTargets[target.id] = true
-		}
-	}
-
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	maps.DeleteFunc(s.fetchStates, func(t targetID, _ fetchState) bool { return !listedTargets[t] })
+	if trustList == s.trustList && !s.needsPlanning {
+		return
+	}
+
+	s.needsPlanning = false
+	s.trustList = trustList
+	s.jobs = nil
+	if trustList != nil {
+		deltasNamedAt := func(id targetID) []string { return s.fetchStates[id].deltaAddresses }
+		s.jobs = jobsOf(localProvince.CRLPartitions(), deltasNamedAt)
+	}
+
+	plannedTargets := map[targetID]bool{}
+	for _, j := range s.jobs {
+		for _, target := range j.targets {
+			plannedTargets[target.id] = true
+		}
+	}
+
+	maps.DeleteFunc(s.fetchStates, func(t targetID, _ fetchState) bool { return !plannedTargets[t] })
 }
 
-func jobsOf(partitions []*registry.CRLPartition) (jobs []*fetchJob) {
+func jobsOf(partitions []*registry.CRLPartition, deltasNamedAt func(targetID) []string) (jobs []*fetchJob) {
 	byAddress := map[crladdress.Address]*fetchJob{}
 	for _, p := range partitions {
-		for _, text := range p.Addresses {
-			address, _ := crladdress.Parse(text) // reading the list has validated it
+		for _, target := range targetsOf(p, deltasNamedAt) {
+			address, _ := crladdress.Parse(target.address) // targetsOf returns only valid addresses
 			if byAddress[address] == nil {
 				byAddress[address] = &fetchJob{address: address}
 				jobs = append(jobs, byAddress[address])
 			}
 
-			byAddress[address].targets = append(byAddress[address].targets, fetchTarget{targetIDOf(p, text), p, text})
+			byAddress[address].targets = append(byAddress[address].targets, target)
 		}
 	}
 
 	return jobs
+}
+
+// targetsOf returns the listed addresses of a partition, followed by the other valid addresses at which
+// the verified CRLs from those say that their delta CRL is (RFC 5280, 5.2.6).
+func targetsOf(p *registry.CRLPartition, deltasNamedAt func(targetID) []string) (targets []fetchTarget) {
+	var deltaAddresses []string
+	isTarget := map[crladdress.Address]bool{}
+	for _, text := range p.Addresses {
+		address, _ := crladdress.Parse(text) // reading the list has validated it
+		isTarget[address] = true
+		id := targetIDOf(p, text)
+		targets = append(targets, fetchTarget{id: id, partition: p, address: text})
+		deltaAddresses = append(deltaAddresses, deltasNamedAt(id)...)
+	}
+
+	for _, text := range deltaAddresses {
+		address, err := crladdress.Parse(text)
+		if err == nil && !isTarget[address] && len(targets) < len(p.Addresses)+maxDeltaAddresses {
+			isTarget[address] = true
+			targets = append(targets, fetchTarget{id: targetIDOf(p, text), partition: p, address: text, isDelta: true})
+		}
+	}
+
+	return targets
 }
 
 // claimDueJobs returns the due jobs of all idle servers, and marks those servers busy.
@@ -266,7 +296,8 @@ func (s *scheduler) recordAttempt(target fetchTarget, fetchNowCount int, importe
 	now := s.now()
 	state.gotComplete = imported.complete != nil
 	state.gotDelta = imported.delta != nil
-	if state.gotComplete {
+	hasNewDeltas := state.gotComplete && !slices.Equal(state.deltaAddresses, imported.complete.DeltaAddresses)
+	if hasNewDeltas {
 		state.deltaAddresses = imported.complete.DeltaAddresses
 	}
 
@@ -284,10 +315,27 @@ func (s *scheduler) recordAttempt(target fetchTarget, fetchNowCount int, importe
 	}
 
 	s.fetchStates[target.id] = state
+	if hasNewDeltas {
+		s.addDeltaTargets(target.partition)
+	}
+
 	s.mu.Unlock()
 	if state.consecutiveFailures == 1 {
 		s.host.Log.Warn("cannot fetch a CRL", "address", target.address, "error", state.errorText)
 	}
+}
+
+// addDeltaTargets has the delta CRLs of a partition fetched at once. Reports show them as pending
+// meanwhile. The caller must hold mu.
+func (s *scheduler) addDeltaTargets(p *registry.CRLPartition) {
+	for _, target := range targetsOf(p, func(id targetID) []string { return s.fetchStates[id].deltaAddresses }) {
+		if _, isKnown := s.fetchStates[target.id]; target.isDelta && !isKnown {
+			s.fetchStates[target.id] = fetchState{}
+		}
+	}
+
+	s.needsPlanning = true
+	s.wakeUp()
 }
 
 // refreshDelay returns how long to wait after crl was fetched. The wait ends no later than the

@@ -96,7 +96,7 @@ func TestClaimDueJobs(t *testing.T) {
 	} {
 		s := new(scheduler)
 		s.open(nil, nil, time.Hour)
-		s.jobs = jobsOf(partitions)
+		s.jobs = jobsOf(partitions, noNamedDeltas)
 		for _, partition := range partitions {
 			for _, address := range partition.Addresses {
 				s.fetchStates[targetIDOf(partition, address)] = fetchState{nextFetchAt: time.Now().Add(24 * time.Hour)}
@@ -146,7 +146,7 @@ func TestSchedulerWithoutALeader(t *testing.T) {
 
 		s := new(scheduler)
 		s.open(&feature.Host{Registry: follower, Clock: time.Now, Log: log}, f, time.Hour)
-		jobs := jobsOf([]*registry.CRLPartition{{Addresses: []string{"ldap://ca.example/cn=crl1"}}})
+		jobs := jobsOf([]*registry.CRLPartition{{Addresses: []string{"ldap://ca.example/cn=crl1"}}}, noNamedDeltas)
 
 		s.runServerJobs(t.Context(), "ca.example:389", jobs)
 		if dialCount > 0 {
@@ -244,3 +244,5 @@ func TestErrorsArePrintable(t *testing.T) {
 		t.Errorf("replaceUnprintable() = %q, want %q", got, want)
 	}
 }
+
+func noNamedDeltas(targetID) []string { return nil }
