@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/query/queries/validate"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/query"
 )
 
@@ -28,7 +28,8 @@ type searchResponder func(home trust.Province, found []query.SearchResult) (any,
 // repeated once, as if it had named the province in the holder's number, provided that
 // api.sharing.holderProvinces lists that province with the type. That province's rights, limits and
 // records therefore apply as to any other search. Its result replaces the first one, so an
-// unreachable province means "try later". A "not found" names the provinces that were searched.
+// unreachable province means "try later". A "not found" names the provinces that were searched. It
+// becomes "not provided" if the client named no province and the holder's was not searched.
 func (e *exchange) searchByHolder(q query.Query, respond searchResponder) (any, error) {
 	q.HolderCode = "" // it cannot authorise a search, and no other province may learn an unspent code
 
@@ -48,12 +49,18 @@ func (e *exchange) searchByHolder(q query.Query, respond searchResponder) (any, 
 	}
 
 	namedProvince := q.Home
+	isHolderProvinceSkipped := validate.SkipsHolderProvince(&q, e.cfg.LocalProvince)
 	data, err := searchIn(namedProvince)
 	if namedProvince == "" && (isNotFound(err) || isNoStore(err)) {
-		province := provinceInNumber(q.Holder)
+		province := validate.ProvinceInNumber(q.Holder)
 		if slices.Contains(e.cfg.LiveSettings().HolderProvinces[string(province)], q.Type) {
 			data, err = searchIn(province)
+			isHolderProvinceSkipped = false
 		}
+	}
+
+	if isNotFound(err) && isHolderProvinceSkipped {
+		return nil, refuse(query.NotProvided, describeSearched(searchedInVain))
 	}
 
 	if isNotFound(err) {
@@ -71,52 +78,6 @@ func isNotFound(err error) bool {
 func isNoStore(err error) bool {
 	r, isRefusal := errors.AsType[*refusal](err)
 	return isRefusal && r.reason == reasonNoStore
-}
-
-// provinceInNumber returns the province in a citizen's identity number or in a credit code. It
-// returns "" for a malformed number, and for a number of any other type.
-func provinceInNumber(holder query.Holder) trust.Province {
-	spellings := names.HolderSpellings(holder) // the first has 18 characters if it is an old identity number
-	if len(spellings) == 0 {
-		return ""
-	}
-
-	number := spellings[0].Number
-	switch holder.NumberType {
-	case names.CreditCodeType:
-		return provinceInCreditCode(number)
-	case names.CitizenNumberType, "":
-		// One in 31 identity numbers also has the check character of a credit code. A mistyped number
-		// or a foreigner's number must not go to the province that this reading would give.
-		if looksLikeCitizenNumber(number) {
-			citizenNumber, _ := identifier.ParseCitizenNumber(number) // the zero value has no province
-			return citizenNumber.Province()
-		}
-
-		return provinceInCreditCode(number) // many clients know no other number type
-	}
-
-	return ""
-}
-
-// looksLikeCitizenNumber reports whether number has the form of an identity number, with a date of birth
-// from 1900 to 2099. The digits of a credit code may form a date in any century.
-func looksLikeCitizenNumber(number string) bool {
-	if checks := identifier.CheckCitizenNumber(number); !checks.FormOK || !checks.DateOK {
-		return false
-	}
-
-	century := number[6:8]
-	return century == "19" || century == "20"
-}
-
-func provinceInCreditCode(number string) trust.Province {
-	if _, err := identifier.ParseUSCC(number); err != nil {
-		return ""
-	}
-
-	province, _ := identifier.HomeProvince(number)
-	return province
 }
 
 // describeSearched names the provinces in Chinese and English. It returns "" for a handler that

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/queries/validate"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -174,6 +176,35 @@ func TestSearchStaysInOneProvince(t *testing.T) {
 	}
 }
 
+// Clients read the code, and take "not found" to mean that the holder has no licence.
+func TestVisitorIsNeverNotFound(t *testing.T) {
+	const notProvided = "服务访问限制|证照源未提供此服务接口"
+	for name, c := range map[string]struct {
+		number        string
+		namedProvince trust.Province
+		isProvided    bool
+	}{
+		"a visitor":        {number: visitorNumber},
+		"a resident":       {number: citizenNumber("33999919000101001"), isProvided: true},
+		"a named province": {number: visitorNumber, namedProvince: zhejiang, isProvided: true},
+	} {
+		f := newSearchFixture(query.Answer{Outcome: query.NotFound}, answerWithLicence("active"))
+		f.cfg.LiveSettings = func() *config.Sharing { return new(config.Sharing) }
+		comparison := fmt.Sprintf(`{$HEAD,"data":{"certificateData":{"certificateHolderCode":%q,
+			"certificateTypeCode":%q},"province":%q}}`, c.number, testType, c.namedProvince)
+		responses := []string{f.send("POST", "$N/verifyinfo", comparison).Body.String()}
+		for _, path := range searchPaths {
+			responses = append(responses, f.search(path, c.number, testType, c.namedProvince))
+		}
+
+		for _, got := range responses {
+			if isRefused := regexp.MustCompile(notProvided).MatchString(got); isRefused == c.isProvided {
+				t.Errorf("%s: the response is %s, want not provided: %t", name, got, !c.isProvided)
+			}
+		}
+	}
+}
+
 // CertShare omits the licences that are not in force, whereas GB/T 36906 lists them.
 func TestSearchWithRevokedLocalLicence(t *testing.T) {
 	for path, want := range map[string]string{
@@ -309,8 +340,8 @@ func TestProvinceInNumber(t *testing.T) {
 		"a passport":                         {"E12345678", "111", ""},
 		"no number":                          {"", "111", ""},
 	} {
-		if got := provinceInNumber(query.Holder{Number: c.number, NumberType: c.numberType}); got != c.want {
-			t.Errorf("%s: provinceInNumber() = %q, want %q", name, got, c.want)
+		if got := validate.ProvinceInNumber(query.Holder{Number: c.number, NumberType: c.numberType}); got != c.want {
+			t.Errorf("%s: ProvinceInNumber() = %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/query/queries/validate"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -40,6 +41,8 @@ func compareFields(x *exchange, member, credentialType string) (any, error) {
 	code := dialect.MatchResults[query.CannotTell][x.dialect]
 	statusCodes, notInForce := dialect.NotInForceCodes[answer.Status]
 	switch {
+	case answer.Outcome == query.NotFound && validate.SkipsHolderProvince(&q, x.cfg.LocalProvince):
+		return nil, refuse(query.NotProvided, describeSearched([]trust.Province{x.cfg.LocalProvince}))
 	case answer.Outcome == query.NotFound:
 		code = dialect.MatchResults[query.NoRecord][x.dialect]
 	case answer.Reason == "incomplete":

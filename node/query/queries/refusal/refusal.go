@@ -159,6 +159,8 @@ var (
 		"The licence store refused the request; specify the matter and the case, and try again")
 	ErrNoStore = defineRefusal(query.NotProvided, "no-store", "发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
 		"The home province has not connected a store for such licences; verify the licence's file, or contact its issuer")
+	ErrProvinceNotAsked = defineRefusal(query.NotProvided, "province-not-asked", "本省没有该证照，但未查询持证人号码所属的省份；请指定省份后重试",
+		"This province has no such licence, but the province in the holder's number was not asked; specify the province, and try again")
 	ErrNoResolver = defineRefusal(query.NotProvided, "no-resolver", "发证省尚未接入此种码的验码服务；请持证人出示证照文件",
 		"The home province has not connected a resolver for this kind of code; ask the holder for the licence's file")
 	ErrUnsupportedByStore = defineRefusal(query.NotProvided, "store-cannot", "发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/query/queries/refusal"
+	"github.com/hutong-project/hutong/node/query/queries/validate"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -177,6 +178,11 @@ func (h *handler) handleIdentityCheck(c *route.Call) error {
 func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
 	q.Authority = identifier.USCC(c.Principal.RequesterCode())
 	answer := AskFor(c.R.Context(), c, h.sender, q)
+	isEmptySearch := q.Operation == query.OpSearch && answer.Outcome == query.Answered && len(answer.Found) == 0
+	if (answer.Outcome == query.NotFound || isEmptySearch) && validate.SkipsHolderProvince(&q, h.Province) {
+		answer = query.Answer{ID: answer.ID, Outcome: query.NotProvided, Reason: refusal.ErrProvinceNotAsked.Reason}
+	}
+
 	var consent *query.ConsentState
 	if q.Operation == query.OpConsent && answer.Outcome == query.Answered {
 		if consent = new(query.ConsentState); strictjson.Unmarshal(answer.Body, consent) != nil {
