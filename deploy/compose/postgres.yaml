@@ -2,7 +2,7 @@
 # `up.sh DIR`, run these commands in this directory:
 #
 #   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a
-#   echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>DIR/shanghai/settings.yaml
+#   echo 'records: {postgres: "postgres://hutong@postgres/records?sslmode=disable"}' >>DIR/shanghai/settings.yaml
 #   DIR/image/hutong province publish --dir DIR/shanghai --passphrase-file $HUTONG_SECRETS/offline   # says that the nodes must restart
 #   docker compose -p $HUTONG_PROJECT -f compose.yaml -f postgres.yaml up -d
 #

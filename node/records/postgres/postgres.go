@@ -36,6 +36,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/node/security/dbtls"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
@@ -69,9 +70,16 @@ type Store struct {
 }
 
 // New returns a store that connects on first use. The secrets are derived from the cluster's
-// secrets and are used to encrypt the rows' master key. The only possible error is
-// ErrInvalidAddress.
+// secrets and are used to encrypt the rows' master key. dbtls.SetMode decides whether TLS is
+// required. The only possible error is ErrInvalidAddress.
 func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme == "" {
+		return nil, ErrInvalidAddress
+	}
+
+	dbtls.SetMode(u)
+	address = u.String()
 	cfg, err := pgxpool.ParseConfig(address)
 	// An @ here is the remainder of an unescaped password.
 	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") {

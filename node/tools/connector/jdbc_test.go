@@ -429,7 +429,7 @@ func testMissingJavaParts(t *testing.T, readerJar string) {
 	} {
 		t.Setenv("JAVA_TOOL_OPTIONS", noisyJavaOptions+" "+test.javaOptions)
 		db := must(source.NewDatabase(source.DatabaseConfig{
-			Address:   "jdbc:oracle:thin:reader/" + servers.DatabasePassword + "@db:1521:licences",
+			Address:   "jdbc:oracle:thin:reader/" + servers.DatabasePassword + "@localhost:1521:licences",
 			ClassPath: test.classPath,
 			Zone:      test.zone,
 		}))

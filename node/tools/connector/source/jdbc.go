@@ -67,6 +67,11 @@ func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error
 		return nil, err
 	}
 
+	address, err := checkJDBCTransport(cfg.Address)
+	if err != nil {
+		return nil, err
+	}
+
 	java, err := exec.LookPath("java")
 	if err != nil {
 		return nil, errors.New("a jdbc: address needs Java, but there is no program java on the PATH; install Java 8 or later")
@@ -75,7 +80,7 @@ func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error
 	dialer := &jdbcDialer{
 		java:    java,
 		args:    append(slices.Clone(javaOptions), "-cp", cfg.ClassPath, jdbcReaderClass, javaZoneName(cfg.Zone)),
-		address: cfg.Address,
+		address: address,
 	}
 	return dialer.dial, nil
 }

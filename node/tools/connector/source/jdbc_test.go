@@ -119,7 +119,7 @@ func TestMissingPartsOfJDBC(t *testing.T) {
 		{"no java", []string{filepath.Join(dir, "*")}, "install Java 8 or later"},
 	} {
 		_, err := NewDatabase(DatabaseConfig{
-			Address:   "jdbc:oracle:thin:reader/SECRET@db:1521:licences\r\n",
+			Address:   "jdbc:oracle:thin:reader/SECRET@localhost:1521:licences\r\n",
 			ClassPath: strings.Join(test.classPath, string(os.PathListSeparator)),
 		})
 		if text := fmt.Sprint(err); !strings.Contains(text, test.want) || strings.Contains(text, "SECRET") {
