@@ -93,7 +93,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 300Gi} # add space for usage records and the audit log
+          requests: {storage: 300Gi} # add space for usage records, the audit log and three backups
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

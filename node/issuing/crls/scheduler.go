@@ -115,6 +115,7 @@ func (s *scheduler) run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 
+	wg.Go(func() { s.wakeOnNewTrustList(ctx) })
 	for {
 		s.planJobs()
 		for server, jobs := range s.claimDueJobs() {
@@ -127,6 +128,25 @@ func (s *scheduler) run(ctx context.Context) error {
 		case <-tick.C:
 		case <-s.wakeCh:
 		}
+	}
+}
+
+// wakeOnNewTrustList has the CRLs of new anchors fetched at once, because their licences are
+// indeterminate until then. It returns when ctx is done.
+func (s *scheduler) wakeOnNewTrustList(ctx context.Context) {
+	var lastList *list.Indexed
+	hasNewList := func(view *registry.View) bool {
+		localProvince := view.Provinces[view.LocalProvince]
+		if localProvince == nil || localProvince.List == lastList {
+			return false
+		}
+
+		lastList = localProvince.List
+		return true
+	}
+
+	for s.host.RegistryReader.WaitUntil(ctx, hasNewList) == nil {
+		s.wakeUp()
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/node/server/dailybackup"
 )
 
 const (
@@ -36,7 +36,7 @@ var backupFailingOpts = prometheus.GaugeOpts{
 // saveDailyBackups saves a backup whenever one is due, until ctx is done. No failure stops the node.
 func (r *Reporter) saveDailyBackups(ctx context.Context) error {
 	cfg := r.host.Config
-	folder := &dailybackup.Folder{
+	folder := &backup.DailyFolder{
 		FS:     store.DiskFS,
 		Dir:    cfg.BackupDir(),
 		Prefix: fmt.Sprintf("daily-%s-%.8s-", url.PathEscape(cfg.Node), cfg.ClusterID().String()),
@@ -60,7 +60,7 @@ func (r *Reporter) saveDailyBackups(ctx context.Context) error {
 			continue
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, dailybackup.ErrNoSpace):
+		case errors.Is(err, backup.ErrNoSpace):
 			r.backupFailing.WithLabelValues(backupNoSpace).Set(1)
 		default:
 			r.backupFailing.WithLabelValues(backupError).Set(1)

@@ -19,7 +19,7 @@ func TestNodeSavesABackupByItself(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
-			Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}},
+			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: 1}, {Province: elsewhere, NodeCount: 1}},
 		})
 		n := f.Clusters[0].Nodes[0]
 		listBackups := func() []string { return trusttest.Must(filepath.Glob(n.DataDir() + "-backups/*")) }
@@ -35,6 +35,9 @@ func TestNodeSavesABackupByItself(t *testing.T) {
 		if len(backups) != 1 {
 			t.Fatalf("backups = %q, want one", backups)
 		}
+
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // the waits have used up ctx
+		defer cancel()
 
 		l := &lossScenario{t: t, f: f}
 		l.destroyHomeCluster()

@@ -1,60 +1,77 @@
-// Package dailybackup keeps a node's two newest daily backups in a folder.
-//
-// The folder may be shared with other nodes and with the operator's own files. A node therefore deletes
-// only files whose names have its own prefix and a time, and only after it has saved and verified a newer
-// backup. It never fills the disk: a backup that would leave less than a fifth free is abandoned.
-package dailybackup
+package backup
 
 import (
 	"bufio"
 	"context"
 	"errors"
 	"io"
-	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 )
 
 const (
-	backupInterval = 24 * time.Hour
+	dailyInterval = 24 * time.Hour
 	// minFreeDivisor is the share of the disk that a backup must leave free: a fifth.
 	minFreeDivisor = 5
 	// writeBufferBytes is also how often the free space is checked during a backup.
 	writeBufferBytes = 1 << 20
 
-	timeLayout    = "20060102T150405Z"
-	backupSuffix  = ".backup"
-	partialSuffix = "partial"
+	timeLayout   = "20060102T150405Z"
+	backupSuffix = ".backup"
 )
 
 // ErrNoSpace is returned when a backup would leave less than a fifth of the disk free.
 var ErrNoSpace = errors.New("the backup would leave less than a fifth of the disk free")
 
-// A Folder holds the daily backups of one node. Calls must not overlap.
-type Folder struct {
+// A DailyFolder holds the two newest daily backups of one node. Calls must not overlap.
+//
+// The folder may be shared with other nodes and with the operator's own files. A node therefore deletes
+// only files whose names have its own prefix and a time, and only after it has saved and verified a newer
+// backup.
+type DailyFolder struct {
 	FS     vfs.FS
 	Dir    string
 	Prefix string // of the names of this node's files
 }
 
-func (f *Folder) path(savedAt time.Time) string {
+func (f *DailyFolder) path(savedAt time.Time) string {
 	return f.FS.PathJoin(f.Dir, f.Prefix+savedAt.UTC().Format(timeLayout)+backupSuffix)
+}
+
+func (f *DailyFolder) parseName(name string) (savedAt time.Time, isOwn bool) {
+	savedAt, err := time.Parse(timeLayout, strings.TrimSuffix(strings.TrimPrefix(name, f.Prefix), backupSuffix))
+	return savedAt, err == nil && name == f.FS.PathBase(f.path(savedAt))
+}
+
+// tempNamePattern matches the name of a temporary file of Save.
+var tempNamePattern = regexp.MustCompile(`^(.*)\.[A-Z2-7]{26,}$`)
+
+// removeUnfinished deletes the temporary files that a crash has left.
+func (f *DailyFolder) removeUnfinished() error {
+	names, err := f.FS.List(f.Dir)
+	for _, name := range names {
+		if match := tempNamePattern.FindStringSubmatch(name); match != nil {
+			if _, isOwn := f.parseName(match[1]); isOwn {
+				err = errors.Join(err, f.FS.Remove(f.FS.PathJoin(f.Dir, name)))
+			}
+		}
+	}
+
+	return err
 }
 
 // list returns the times of the node's backups, the newest first. Those that are dated after now come
 // last, because they were saved with a wrong clock.
-func (f *Folder) list(now time.Time) (times []time.Time, _ error) {
+func (f *DailyFolder) list(now time.Time) (times []time.Time, _ error) {
 	names, err := f.FS.List(f.Dir)
 	for _, name := range names {
-		text := strings.TrimSuffix(strings.TrimPrefix(name, f.Prefix), backupSuffix)
-		if savedAt, err := time.Parse(timeLayout, text); err == nil && name == f.FS.PathBase(f.path(savedAt)) {
+		if savedAt, isOwn := f.parseName(name); isOwn {
 			times = append(times, savedAt)
 		}
 	}
@@ -69,9 +86,9 @@ func (f *Folder) list(now time.Time) (times []time.Time, _ error) {
 
 // IsDue reports whether the folder has no backup from the last 24 hours that a node with the given
 // national pin can restore.
-func (f *Folder) IsDue(now time.Time, pin trust.Digest) bool {
+func (f *DailyFolder) IsDue(now time.Time, pin trust.Digest) bool {
 	times, _ := f.list(now) // Save reports the error
-	if len(times) == 0 || times[0].After(now) || now.Sub(times[0]) >= backupInterval {
+	if len(times) == 0 || times[0].After(now) || now.Sub(times[0]) >= dailyInterval {
 		return true
 	}
 
@@ -81,19 +98,18 @@ func (f *Folder) IsDue(now time.Time, pin trust.Digest) bool {
 	}
 	defer file.Close()
 
-	label, err := backup.ReadLabel(file)
+	label, err := ReadLabel(file)
 	return err != nil || label.Pin != pin
 }
 
 // Save stores what write produces as the backup of now, and then deletes all earlier backups but one. It
 // returns the size. After an error, which may be ErrNoSpace, the earlier backups are unchanged.
-func (f *Folder) Save(ctx context.Context, now time.Time, write func(io.Writer) error) (size int64, _ error) {
+func (f *DailyFolder) Save(ctx context.Context, now time.Time, write func(io.Writer) error) (size int64, _ error) {
 	if err := f.FS.MkdirAll(f.Dir, 0o700); err != nil {
 		return 0, err
 	}
 
-	partialPath := f.FS.PathJoin(f.Dir, f.Prefix+partialSuffix)
-	if err := f.FS.Remove(partialPath); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a crash
+	if err := f.removeUnfinished(); err != nil {
 		return 0, err
 	}
 
@@ -109,25 +125,11 @@ func (f *Folder) Save(ctx context.Context, now time.Time, write func(io.Writer) 
 		}
 	}
 
-	size, err = f.writeFile(ctx, partialPath, write)
-	if err == nil {
-		err = f.verifyFile(partialPath)
-	}
-
-	if err == nil {
-		err = f.FS.Rename(partialPath, f.path(now))
-	}
-
+	_, size, err = Save(f.FS, f.path(now), func(w io.Writer) (int64, error) { return f.copyTo(ctx, w, write) }, nil)
 	if err != nil {
-		_ = f.FS.Remove(partialPath) // otherwise the next attempt removes it
 		return 0, err
 	}
 
-	if err := store.SyncDir(f.FS, f.Dir); err != nil {
-		return 0, err
-	}
-
-	earlierTimes = slices.DeleteFunc(earlierTimes, func(t time.Time) bool { return f.path(t) == f.path(now) })
 	for _, savedAt := range earlierTimes[min(1, len(earlierTimes)):] {
 		err = errors.Join(err, f.FS.Remove(f.path(savedAt)))
 	}
@@ -136,19 +138,13 @@ func (f *Folder) Save(ctx context.Context, now time.Time, write func(io.Writer) 
 }
 
 // hasRoomFor is true if the file system does not report its space.
-func (f *Folder) hasRoomFor(size int64) bool {
+func (f *DailyFolder) hasRoomFor(size int64) bool {
 	usage, err := f.FS.GetDiskUsage(f.Dir)
 	return err != nil || usage.TotalBytes == 0 || usage.AvailBytes >= usage.TotalBytes/minFreeDivisor+uint64(size)
 }
 
-func (f *Folder) writeFile(ctx context.Context, path string, write func(io.Writer) error) (size int64, err error) {
-	file, err := f.FS.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return 0, err
-	}
-
-	defer func() { err = errors.Join(err, file.Close()) }()
-
+// copyTo passes what write produces to file, until ctx is done or the disk has no more room.
+func (f *DailyFolder) copyTo(ctx context.Context, file io.Writer, write func(io.Writer) error) (size int64, _ error) {
 	buffer := bufio.NewWriterSize(writerFunc(func(b []byte) (int, error) {
 		if err := ctx.Err(); err != nil {
 			return 0, err
@@ -159,28 +155,14 @@ func (f *Folder) writeFile(ctx context.Context, path string, write func(io.Write
 		}
 
 		size += int64(len(b))
-		return file.Write(slices.Clone(b)) // a vfs.File may modify its argument
+		return file.Write(b)
 	}), writeBufferBytes)
 	if err := write(buffer); err != nil {
 		return 0, errors.Join(err, buffer.Flush()) // Flush repeats ErrNoSpace, which write may not have wrapped
 	}
 
-	if err := buffer.Flush(); err != nil {
-		return 0, err
-	}
-
-	return size, file.Sync()
-}
-
-func (f *Folder) verifyFile(path string) error {
-	file, err := f.FS.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-
-	_, err = backup.Verify(bufio.NewReader(file))
-	return err
+	err := buffer.Flush()
+	return size, err
 }
 
 type writerFunc func([]byte) (int, error)

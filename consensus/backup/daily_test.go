@@ -1,4 +1,4 @@
-package dailybackup
+package backup
 
 import (
 	"errors"
@@ -10,7 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -34,19 +33,20 @@ func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 // newFolder returns an empty folder, and a function that writes a real backup.
-func newFolder(t *testing.T) (*Folder, func(io.Writer) error) {
+func newFolder(t *testing.T) (*DailyFolder, func(io.Writer) error) {
 	log := slog.New(slog.DiscardHandler)
-	db := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{2}, Logger: log}))
+	cfg := store.Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{2}, Logger: log}
+	db := trusttest.Must(store.Open(cfg))
 	t.Cleanup(func() { _ = db.Close() })
 
-	folder := &Folder{FS: &smallDisk{vfs.NewMem(), 1 << 29}, Dir: "backups", Prefix: "daily-a-"}
+	folder := &DailyFolder{FS: &smallDisk{vfs.NewMem(), 1 << 29}, Dir: "backups", Prefix: "daily-a-"}
 	return folder, func(w io.Writer) error {
-		_, err := backup.Write(w, db, backup.Label{Province: "310000", Pin: testPin, Made: 1}, nil, log)
+		_, err := Write(w, db, Label{Province: "310000", Pin: testPin, Made: 1}, nil, log)
 		return err
 	}
 }
 
-func assertFiles(t *testing.T, f *Folder, want ...string) {
+func assertFiles(t *testing.T, f *DailyFolder, want ...string) {
 	t.Helper()
 	got := trusttest.Must(f.FS.List(f.Dir))
 	if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
@@ -54,11 +54,12 @@ func assertFiles(t *testing.T, f *Folder, want ...string) {
 	}
 }
 
-func TestKeepsTwoAndDeletesOnlyItsOwn(t *testing.T) {
+func TestDailyFolderKeepsTwoAndDeletesOnlyItsOwn(t *testing.T) {
 	folder, write := newFolder(t)
 	trusttest.Must(0, folder.FS.MkdirAll(folder.Dir, 0o700))
 	foreignNames := []string{"daily-b-20200101T000000Z.backup", "daily-a-mine.backup", "20200101T000000Z.backup"}
-	for _, name := range append(foreignNames, "daily-a-partial", "daily-a-20990101T000000Z.backup") {
+	const unfinishedName = "daily-a-20200101T000000Z.backup.ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	for _, name := range append(foreignNames, unfinishedName, "daily-a-20990101T000000Z.backup") {
 		trusttest.Must(folder.FS.Create("backups/"+name, vfs.WriteCategoryUnspecified)).Close()
 	}
 
@@ -68,13 +69,14 @@ func TestKeepsTwoAndDeletesOnlyItsOwn(t *testing.T) {
 		}
 	}
 
-	assertFiles(t, folder, append(foreignNames, "daily-a-20300103T020000Z.backup", "daily-a-20300104T020000Z.backup")...)
+	ownNames := []string{"daily-a-20300103T020000Z.backup", "daily-a-20300104T020000Z.backup"}
+	assertFiles(t, folder, slices.Concat(foreignNames, ownNames)...)
 	if !folder.IsDue(firstDay.Add(3*oneDay), trust.Digest{9}) {
 		t.Error("IsDue() after a move to a different federation = false, want true")
 	}
 }
 
-func TestFailureKeepsTheEarlierBackups(t *testing.T) {
+func TestFailedDailyBackupKeepsTheEarlierBackups(t *testing.T) {
 	folder, write := newFolder(t)
 	disk := folder.FS.(*smallDisk)
 	trusttest.Must(folder.Save(t.Context(), firstDay, write))
@@ -92,7 +94,7 @@ func TestFailureKeepsTheEarlierBackups(t *testing.T) {
 			return err
 		}, ErrNoSpace},
 		"the writer fails":      {1 << 29, func(io.Writer) error { return io.ErrClosedPipe }, io.ErrClosedPipe},
-		"the backup is corrupt": {1 << 29, func(io.Writer) error { return nil }, backup.ErrInvalid},
+		"the backup is corrupt": {1 << 29, func(io.Writer) error { return nil }, ErrInvalid},
 	} {
 		disk.freeBytes = test.freeBytes
 		if _, err := folder.Save(t.Context(), firstDay.Add(2*oneDay), test.write); !errors.Is(err, test.wantErr) {
