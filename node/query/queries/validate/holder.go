@@ -12,10 +12,11 @@ import (
 
 // SkipsHolderProvince reports whether q goes to the local province only for lack of a destination,
 // although the holder's number points to a different one. That the local store has no such licence then
-// says nothing about the holder, so the requester must not be told "not found".
+// says nothing about the holder, so the requester must not be told "not found". localProvince is empty
+// for a store that answers only for itself.
 func SkipsHolderProvince(q *query.Query, localProvince trust.Province) bool {
 	isByHolder := q.Operation == query.OpSearch || (q.Operation == query.OpCompare && q.Identifier == "")
-	if !isByHolder || q.Home != "" {
+	if !isByHolder || q.Home != "" || localProvince == "" {
 		return false
 	}
 

@@ -30,3 +30,10 @@ func TestSkipsHolderProvince(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreWithoutAProvinceSkipsNone(t *testing.T) {
+	q := query.Query{Operation: query.OpSearch, Holder: query.Holder{Number: trusttest.AuthorityCode("310000", 1)}}
+	if SkipsHolderProvince(&q, "") {
+		t.Error("SkipsHolderProvince() without a local province = true, want false")
+	}
+}
