@@ -15,8 +15,8 @@ const refusalMessages = {
   ),
   behind: t("操作未执行：该节点尚未完成数据同步，请稍后重试。", "Refused: the node has not caught up. Try again later."),
   "holds-records": t(
-    "操作未执行：部分用证记录可能仅保存在该节点上。请先将记录迁入 PostgreSQL，或勾选确认放弃这些记录。",
-    "Refused: the node may have usage records that exist nowhere else. Move them to PostgreSQL first, or tick the box to accept their loss."
+    "操作未执行：部分用证记录可能仅保存在该节点上。请启动该节点或稍后重试，也可勾选确认放弃这些记录。",
+    "Refused: the node may have usage records that exist nowhere else. Start it or try again later, or tick the box to accept their loss."
   ),
 };
 

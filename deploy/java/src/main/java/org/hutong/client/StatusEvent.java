@@ -76,7 +76,7 @@ public final class StatusEvent {
         return this;
     }
 
-    /** Sets the reason. Every province can read it, so it must contain no personal data. */
+    /** Sets the reason. Every province can read it, so only fixed terms are published. */
     public StatusEvent reason(String text) {
         reason = "".equals(text) ? null : text;
         return this;
