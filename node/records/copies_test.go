@@ -203,11 +203,18 @@ func TestCopiesFollowTheMembers(t *testing.T) {
 		c.assertVerdictRows(3, 3)
 
 		for _, id := range []string{"a", "b", "c"} {
-			trusttest.Must(0, c.removeMemberVia(id, "d", keepRecords))
-			advanceClock(time.Minute)
-			assertCountWithoutGaps(t, c.node("d").mustFind(subjectA), 3)
+			// A removal is refused until the previous one is settled.
+			for attempt := 0; c.removeMemberVia(id, "d", keepRecords) != nil; attempt++ {
+				if attempt == 10 {
+					t.Fatalf("node %s cannot be removed", id)
+				}
+
+				advanceClock(time.Second)
+			}
 		}
 
+		advanceClock(time.Minute)
+		assertCountWithoutGaps(t, c.node("d").mustFind(subjectA), 3)
 		c.assertVerdictRows(3, 0)
 	})
 }

@@ -22,7 +22,7 @@ type coverage struct {
 	NodeID string   // of the original store; empty if there are no copies
 	// The copies include every record of the store from Start until before End.
 	Start, End trust.Time
-	IsAdopted  bool // the copies have become the holder's own records
+	IsAdopted  bool // the copies have become their holder's own records
 }
 
 // A heldCopy is the copy of one store.
@@ -105,6 +105,10 @@ func (m *Manager) serveCopy(_ context.Context, r copyRequest) (copyResponse, err
 		m.observeRelayedSummary(s)
 	}
 
+	if err := m.noteAdoptedStores(r.AdoptedStores); err != nil {
+		return copyResponse{}, err
+	}
+
 	response := copyResponse{RunID: m.currentSummary().RunID}
 	isSameRun := r.HolderRunID == response.RunID
 	err := m.updateHeldCopy(r.Summary.StoreID, func(held *heldCopy) error {
@@ -146,6 +150,26 @@ func (m *Manager) serveCopy(_ context.Context, r copyRequest) (copyResponse, err
 	}
 
 	return response, m.store.Sync()
+}
+
+// noteAdoptedStores lets this node answer for the stores that a different node has adopted, unless it has
+// copies of them itself.
+func (m *Manager) noteAdoptedStores(adoptedStores map[int64]coverage) error {
+	for storeID, covered := range adoptedStores {
+		if m.heldCopies.lookUp(storeID).NodeID != "" {
+			continue
+		}
+
+		err := m.updateHeldCopy(storeID, func(held *heldCopy) error {
+			held.coverage = covered
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 func (m *Manager) writeCopies(section *local.Section, r *copyRequest) error {

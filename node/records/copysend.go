@@ -42,6 +42,8 @@ type copyRequest struct {
 	Summary storeSummary
 	// The sender may be the last node that knows the summary of a member that is down.
 	MemberSummaries []storeSummary
+	// Likewise for the lost stores that it has adopted, which other members may not have settled yet.
+	AdoptedStores map[int64]coverage
 	// A holder with a different RunID has restarted, and may have lost copies. It stores none of the
 	// records, at most lowers its CopiedUntil, and tells the result.
 	HolderRunID int64
@@ -381,6 +383,13 @@ func (m *Manager) newCopyRequest() (copyRequest, error) {
 	m.mu.Lock()
 	request.MemberSummaries = slices.Collect(maps.Values(m.memberSummaries))
 	m.mu.Unlock()
+
+	request.AdoptedStores = map[int64]coverage{}
+	for _, held := range m.heldCopies.all() {
+		if held.IsAdopted {
+			request.AdoptedStores[held.storeID] = held.coverage
+		}
+	}
 
 	// The queues are read after the page, so they include each of its records that is undelivered.
 	queues, err := m.store.OldestByQueue()

@@ -101,8 +101,10 @@ func (m *Manager) drainRecords(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	runEvery(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
+		// The node may hold the copies of a member that was removed a moment ago.
+		m.handleRemovedMembers()
 		m.flush(true)
-		if m.sendCopies(ctx) {
+		if m.sendCopies(ctx) || m.oldestUnsettledTime() != endOfTime {
 			return
 		}
 
