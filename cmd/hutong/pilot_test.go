@@ -207,7 +207,7 @@ func (p *pilotTest) affirmAndRevoke() {
 
 	operator := browsertest.Open(p.T, console+"operate.html")
 	operator.Upload("#signin-file", p.path("workstation", "hutong.profile"))
-	operator.WaitForText("main", "试点期间可不处理") // the page agrees with doctor about PostgreSQL
+	operator.WaitForText("main", "未获取 CRL") // the page agrees with doctor
 }
 
 // assertFederationHasGrown checks that the pilot has three voters, and that a second province learns of

@@ -235,8 +235,8 @@ func (r *recordsTrial) replaceNode(i int) {
 	changeMember("remove", old)
 }
 
-// assertRecords looks up every check. It waits only for stores that are starting, and for the first
-// write of a record.
+// assertRecords looks up every check. It waits only for stores that are starting, for the first write
+// of a record, and for the adoption of a removed node's copies.
 func (r *recordsTrial) assertRecords(gapsAllowed bool) {
 	r.t.Helper()
 	for i, c := range r.checks {
@@ -247,7 +247,8 @@ func (r *recordsTrial) assertRecords(gapsAllowed bool) {
 				r.Provinces[localProvince].Authorities[0].Token,
 				api.UsageRequest{Handle: c.handle},
 			)
-			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.mayBeLost)) {
+			isSettling := len(uses.Gaps) > 0 && !gapsAllowed
+			if err == nil && (len(uses.Missing) > 0 || isSettling || (len(uses.Uses) == 0 && !c.mayBeLost)) {
 				err = fmt.Errorf("the answer is %+v", uses)
 			}
 
@@ -261,10 +262,6 @@ func (r *recordsTrial) assertRecords(gapsAllowed bool) {
 
 		if len(uses.Uses) == 0 && !inGap {
 			r.t.Fatalf("check %d, %+v: no record, and none of the gaps %+v covers it", i, c, uses.Gaps)
-		}
-
-		if len(uses.Gaps) > 0 && !gapsAllowed {
-			r.t.Fatalf("check %d, %+v: gaps = %+v, want none", i, c, uses.Gaps)
 		}
 	}
 }
