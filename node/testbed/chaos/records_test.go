@@ -57,7 +57,7 @@ type recordsTrial struct {
 
 // Real nodes are replaced, killed and wiped. Every verdict must then have exactly one usage record,
 // or fall into a period that the nodes report as a gap. Only the last verdicts before a kill may be
-// lost, with or without PostgreSQL.
+// lost, unless several disks are lost within seconds and there is no PostgreSQL.
 func TestRecords(t *testing.T) {
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
@@ -118,6 +118,12 @@ func TestRecords(t *testing.T) {
 				r.waitFor("the database", r.checkMovedToDatabase)
 				r.requestVerdicts(n, recordsMayBeLost)
 				r.must(n.Kill())
+				if i > 1 && database == nil { // a second disk is lost before the copies are complete again
+					for j := range r.checks {
+						r.checks[j].mayBeLost = true
+					}
+				}
+
 				if i > 0 {
 					r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
 				}
