@@ -49,6 +49,12 @@ func TestAnUnsignedIdentifierRevealsNothing(t *testing.T) {
 		"sealed by another authority": func(w *world, x *ofdOptions) {
 			x.signer = w.listNewSigner(library)
 		},
+		"sealed by a namesake with its own code": func(_ *world, x *ofdOptions) {
+			x.signer = newCertifiedSigner("police", stranger)
+		},
+		"sealed by a listed namesake": func(w *world, x *ofdOptions) {
+			x.signer = w.listSigner(library, newCertifiedSigner("police", ""))
+		},
 		"edited under a renewal": func(_ *world, x *ofdOptions) {
 			x.signer = newCertifiedSigner("局", police)
 			x.editFiles = editIdentifier
