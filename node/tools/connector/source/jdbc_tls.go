@@ -62,6 +62,11 @@ func checkJDBCTransport(address string) (string, error) {
 		return "", errJDBCWithoutTLS
 	}
 
+	// Connector/J 5 ignores sslMode. Later versions let it prevail over the options that it has replaced.
+	if strings.HasPrefix(strings.ToLower(address), "jdbc:mysql:") && requiresTLS(address) {
+		address += "&useSSL=true&requireSSL=true"
+	}
+
 	return address, nil
 }
 

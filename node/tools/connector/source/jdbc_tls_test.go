@@ -49,7 +49,6 @@ func TestLocalOrEncryptedJDBCAddressIsAccepted(t *testing.T) {
 		"jdbc:postgresql://db/licences?user=reader&sslmode=verify-full",
 		"jdbc:postgresql://db/licences?ssl=true",
 		"jdbc:postgresql://db/licences?sslmode=disable",
-		"jdbc:mysql://db/licences?sslMode=VERIFY_IDENTITY",
 		"jdbc:sqlserver://db;encrypt=true;user=reader",
 		"jdbc:sqlserver://localhost;user=reader",
 		"jdbc:db2://db:50001/licences:sslConnection=true;",
@@ -77,4 +76,11 @@ func FuzzJDBCTransport(f *testing.F) {
 			t.Errorf("checkJDBCTransport(%q) = %q, want a prefix of the address", address, got)
 		}
 	})
+}
+
+func TestOldMySQLDriverRequiresTLSToo(t *testing.T) {
+	const address = "jdbc:mysql://db/licences?sslMode=VERIFY_IDENTITY"
+	if got, err := checkJDBCTransport(address); got != address+"&useSSL=true&requireSSL=true" {
+		t.Errorf("checkJDBCTransport() = %q, %v, want the older options added", got, err)
+	}
 }
