@@ -28,14 +28,28 @@ func TestCheckNoIdentityNumber(t *testing.T) {
 		"in an extension":        {der.OctetString(der.Set(der.Tagged(0, der.IA5String(number)))), review.ErrIdentityNumber},
 		"as a bare extension":    {der.OctetString([]byte(number)), review.ErrIdentityNumber},
 		"after a credit code":    {der.IA5String("113100000024200840@" + number), review.ErrIdentityNumber},
+		"with a counter":         {der.IA5String("Zhang99000019900101001701"), review.ErrIdentityNumber},
+		"of 15 digits":           {der.IA5String("041@990000900101001@Zhang"), review.ErrIdentityNumber},
+		"a registration number":  {der.IA5String("310115000123456"), nil},
 		"a wrong check digit":    {der.IA5String("110105194912310021"), nil},
 		"a credit code":          {der.IA5String("11310000002420084Y"), nil},
-		"a long serial number":   {der.IA5String("7700" + number), nil},
+		"a long serial number":   {der.IA5String("77000" + number), nil},
 	} {
 		// The tags of the sequences are the digit 0.
-		cert := &certs.Certificate{Raw: der.Sequence(der.Sequence(), test.element, der.Sequence())}
+		cert := &certs.Certificate{Raw: der.Sequence(der.Sequence(), test.element, der.Sequence()), NotBefore: 1_800_000_000}
 		if err := review.CheckNoIdentityNumber(cert); !errors.Is(err, test.want) {
 			t.Errorf("%s: CheckNoIdentityNumber() = %v, want %v", name, err, test.want)
 		}
+	}
+}
+
+func TestCheckAnchorNames(t *testing.T) {
+	const now = 1_800_000_000
+	if err := review.CheckAnchorNames(now, "bureau", "赵六 990000199001010017"); !errors.Is(err, review.ErrPersonalName) {
+		t.Errorf("CheckAnchorNames(a person) = %v, want ErrPersonalName", err)
+	}
+
+	if err := review.CheckAnchorNames(now, "11310000002420084y-0a1b2c3d", "上海市公安局"); err != nil {
+		t.Errorf("CheckAnchorNames(an authority) = %v", err)
 	}
 }

@@ -38,6 +38,10 @@ func (d *Draft) NamesAuthority(text string) bool {
 // RenameAuthority gives all the issuing anchors of an authority a new name, and returns the ids of
 // those that changed. It fails if none did.
 func (l *TrustList) RenameAuthority(authority, name string, now trust.Time) ([]string, error) {
+	if err := review.CheckAnchorNames(now, name); err != nil {
+		return nil, err
+	}
+
 	return l.changeIssuingAnchors(authority, now, func(anchor *list.Anchor) (bool, error) {
 		isChanged := anchor.Name != name
 		anchor.Name = name

@@ -45,6 +45,10 @@ func (l *TrustList) ChangeAnchorTerms(
 			id, draft.describeAnchorIDs())
 	}
 
+	if err := review.CheckAnchorNames(now, terms.Name); err != nil {
+		return nil, nil, err
+	}
+
 	oldAnchor := *anchor
 	if err := l.membership.checkCredentialTypes(terms.AddTypes, terms.Force); err != nil {
 		return nil, nil, err

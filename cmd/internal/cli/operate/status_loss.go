@@ -113,7 +113,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	t.Print(w)
 	w.Printf("\n")
 	cli.PrintHangingIndent(w, 0,
-		"MAY BE LOST: status changes and trust lists since %s. Each authority must run `hutong issuer resend` or submit its changes again.",
+		"MAY BE LOST: status changes and trust lists since %s. Each authority must run `hutong issuer resend` or submit its changes again. A connector does not repeat what only an officer had entered.",
 		o.UnpublishedSince)
 	cli.PrintHangingIndent(w, 0,
 		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; the list's last signer must run `hutong national sign` again.",
