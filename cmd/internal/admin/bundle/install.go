@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 const stagingDir = ".staging" // in the target, so that its files can be renamed into place
@@ -215,7 +217,12 @@ func (in *installation) checkStagedConfig() error {
 	// node.yaml off.
 	in.newCfg.SourceFile.Pin = in.Pin
 	in.newCfg.SourceFile.IgnoreSerials = in.Pin == ""
-	return in.CheckConfig(in.newCfg)
+	err := in.CheckConfig(in.newCfg)
+	if errors.Is(err, atrest.ErrMissingKey) { // an old bundle is a likelier cause than corrupt data
+		return cmp.Or(in.checkKeys(), err)
+	}
+
+	return err
 }
 
 // backUpLocalFiles copies the files that match neither the installed bundle nor the new one, and

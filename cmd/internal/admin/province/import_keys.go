@@ -46,6 +46,15 @@ func (p *Province) ImportNodeKeys(
 		}
 	}
 
+	// Other provinces must encrypt to the newest key, because only the older ones may be retired.
+	if slices.ContainsFunc(importer.importedKeys, func(k Key) bool { return k.Kind == EncryptionKey }) {
+		draft := p.TrustList.Draft.clone()
+		draft.EncryptionKey = p.newestKey(EncryptionKey, "").Public
+		if err := p.TrustList.saveDraft(draft, now); err != nil {
+			return nil, err
+		}
+	}
+
 	if slices.ContainsFunc(importer.importedKeys, func(k Key) bool { return k.Kind == AuditKey }) {
 		return importer.importedKeys, p.writeAuditPublicKeys("")
 	}
