@@ -85,10 +85,14 @@ func (f *DailyFolder) list(now time.Time) (times []time.Time, _ error) {
 }
 
 // IsDue reports whether the folder has no backup from the last 24 hours that a node with the given
-// national pin can restore.
-func (f *DailyFolder) IsDue(now time.Time, pin trust.Digest) bool {
+// national pin can restore. A backup from before the recovery at recoveredAt does not count.
+func (f *DailyFolder) IsDue(now, recoveredAt time.Time, pin trust.Digest) bool {
 	times, _ := f.list(now) // Save reports the error
 	if len(times) == 0 || times[0].After(now) || now.Sub(times[0]) >= dailyInterval {
+		return true
+	}
+
+	if times[0].Before(recoveredAt) && recoveredAt.Before(now) {
 		return true
 	}
 

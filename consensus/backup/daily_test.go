@@ -64,14 +64,19 @@ func TestDailyFolderKeepsTwoAndDeletesOnlyItsOwn(t *testing.T) {
 	}
 
 	for now := firstDay; now.Before(firstDay.Add(4 * oneDay)); now = now.Add(6 * time.Hour) {
-		if folder.IsDue(now, testPin) {
+		if folder.IsDue(now, time.Time{}, testPin) {
 			trusttest.Must(folder.Save(t.Context(), now, write))
 		}
 	}
 
 	ownNames := []string{"daily-a-20300103T020000Z.backup", "daily-a-20300104T020000Z.backup"}
 	assertFiles(t, folder, slices.Concat(foreignNames, ownNames)...)
-	if !folder.IsDue(firstDay.Add(3*oneDay), trust.Digest{9}) {
+	lastDay := firstDay.Add(3 * oneDay)
+	if !folder.IsDue(lastDay.Add(2*time.Hour), lastDay.Add(time.Hour), testPin) {
+		t.Error("IsDue() after a recovery = false, want true")
+	}
+
+	if !folder.IsDue(lastDay, time.Time{}, trust.Digest{9}) {
 		t.Error("IsDue() after a move to a different federation = false, want true")
 	}
 }

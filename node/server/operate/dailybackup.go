@@ -43,7 +43,7 @@ func (r *Reporter) saveDailyBackups(ctx context.Context) error {
 	}
 	for wait := dailyBackupCheckInterval; delay.Sleep(ctx, wait) == nil; {
 		wait = dailyBackupCheckInterval
-		if !r.hasStateToBackUp() || !folder.IsDue(r.host.Clock(), cfg.NationalPinDigest()) {
+		if !r.hasStateToBackUp() || !folder.IsDue(r.host.Clock(), r.lastRecoveryAt(), cfg.NationalPinDigest()) {
 			continue
 		}
 
@@ -80,6 +80,15 @@ func (r *Reporter) hasStateToBackUp() bool {
 	localProvince := view.Provinces[view.LocalProvince]
 	return localProvince != nil && localProvince.List != nil && view.Recovery == nil && !view.IsCatchingUp &&
 		view.SplitReason == ""
+}
+
+// lastRecoveryAt returns when the last recovery ended, or the zero time.
+func (r *Reporter) lastRecoveryAt() time.Time {
+	if loss := r.host.Registry.View().LossReport; loss != nil {
+		return loss.Finished.Std()
+	}
+
+	return time.Time{}
 }
 
 func (r *Reporter) resetBackupFailing() {
