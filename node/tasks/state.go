@@ -37,7 +37,7 @@ var (
 	}
 	advicePublishOrRestore = advice{
 		WhoOperator,
-		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/operate/backup.md).",
+		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. The daily backups are in backup.dir, by default the data directory's name followed by -backups; a pilot needs --no-other-province. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/operate/backup.md).",
 	}
 	adviceReadmit = advice{
 		WhoCoordinator,

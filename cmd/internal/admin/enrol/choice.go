@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // A Pick is an entry of a Menu that the operator has chosen.
@@ -123,7 +124,11 @@ func (c *Choice) ForcePicks() {
 func (c *Choice) CheckPicks() error {
 	var errs []error
 	for _, row := range c.Rows {
-		if row.Err != nil && c.isPicked[row] {
+		switch {
+		case row.Err == nil || !c.isPicked[row]:
+		case errors.Is(row.Err, review.ErrIdentityNumber):
+			errs = append(errs, fmt.Errorf("signer %d cannot be enrolled; leave it out: %w", row.Number, row.Err))
+		default:
 			errs = append(errs, fmt.Errorf("signer %d cannot be enrolled; correct its credit code or leave it out: %w",
 				row.Number, row.Err))
 		}

@@ -138,6 +138,11 @@ func (o lossOutput) print(w i18n.Printer) {
 			"No head was recovered, so the loss may have begun before these times. Authorities must check their earlier changes too.")
 	}
 
+	if len(o.Without) > 0 && o.Acknowledged.IsZero() {
+		cli.PrintHangingIndent(w, 0,
+			"Until you acknowledge this report, the licences of authorities without a connector are indeterminate at your nodes.")
+	}
+
 	for _, provinceCode := range o.Without {
 		if provinceCode == o.province {
 			continue

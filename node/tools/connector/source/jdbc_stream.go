@@ -196,7 +196,7 @@ func (f *jdbcFailure) explain() error {
 	case f.Step == "driver":
 		return errors.New("no JDBC driver accepts the address; add the database's driver to --jdbc, and check the form of the address and that the driver supports this version of Java")
 	case f.Step == "connect":
-		return fmt.Errorf("the JDBC driver cannot connect to the database (%s); check the host, the port, the user and the password in the address, and that the server is running",
+		return fmt.Errorf("the JDBC driver cannot connect to the database (%s); check the host, the port, the user and the password in the address, and that the server is running and offers TLS if the address requires it",
 			f.formatCodes())
 	}
 
