@@ -271,6 +271,7 @@ func (j *journey) playRoutineWork(operator, laptopFlags string) {
 	j.assertHallToken(tokenAccepted)
 	j.runLine("workstation", "hutong province access add laptop --operator "+laptopFlags, anyOutput)
 	j.play("workstation", readSection(j.T, routinePage, "Using an offline workstation"))
+	j.steps["yaml"] = func(string) {} // these machines have no second disk
 	j.play(operator, readSection(j.T, backupPage, "Daily backups"))
 	j.play(operator, readSection(j.T, routinePage, "Revoking a token"))
 	j.assertHallToken(tokenRefused)

@@ -143,10 +143,11 @@ func (c *mirrorFixture) assertMirrorTokenOpensNoOtherRoute(t *testing.T) {
 		allowed := (rt.RequiredToken == "mirror" && method == http.MethodPost) ||
 			strings.HasPrefix(path, files.URLPath) ||
 			rt.Pattern == "GET /v1/settings"
-			// The last two routes check the token in their handlers.
+			// The last three routes check the token in their handlers.
 		if allowed ||
 			rt.RequiredToken == "" ||
 			rt.RequiredToken == "session" ||
+			rt.Pattern == "POST /v1/trust-lists" ||
 			path == "/v1/credentials/status" ||
 			path == "/v1/cluster/join" {
 			continue

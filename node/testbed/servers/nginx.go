@@ -88,7 +88,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 		dir+"/",
 		"/var/lib/nginx/",
 		dir+"/",
-		"10.31.0.0/16 ",
+		"# 10.31.8.0/24 ",
 		"127.0.0.1/32 ",
 		"location / {",
 		"location "+s.Path+"/ {",

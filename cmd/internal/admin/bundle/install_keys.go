@@ -133,7 +133,8 @@ func (in *installation) isKeyStillNeeded(kind config.KeyKind, key keyFile, stage
 	case kind == config.SubjectKey:
 		return false // it cannot be compared, and its number says nothing
 	case kind == config.HeadKey:
-		return in.isHeadKeyListed(key.id) // a key that was never listed can be dropped again
+		// A key that was never listed can be dropped again. A bundle may not have the list that replaced the key.
+		return stagedNumber <= kind.Number(key.name) && in.isHeadKeyListed(key.id)
 	case key.id.IsZero():
 		return stagedNumber < kind.Number(key.name)
 	case kind == config.OperatorKey || kind == config.AuditKey:

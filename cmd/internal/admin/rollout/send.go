@@ -3,6 +3,7 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -68,15 +69,12 @@ func (r *run) sendNationalList(nationalList *national.Document) error {
 func (r *run) sendTrustList(trustList *list.Document) error {
 	if r.nodes.TrustListDigestInForce() != trustList.Digest {
 		r.hadNonRenewalWork = true
-		token, err := r.tokenForTrustList()
-		if err != nil {
-			return err
+		submit := func(token string) error {
+			return r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
+				return r.uploadTrustList(n, token, trustList)
+			})
 		}
-
-		err = r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
-			return r.uploadTrustList(n, token, trustList)
-		})
-		if err != nil {
+		if err := r.asOperatorIfFirst(submit); err != nil {
 			return err
 		}
 
@@ -87,24 +85,32 @@ func (r *run) sendTrustList(trustList *list.Document) error {
 	return nil
 }
 
-// tokenForTrustList returns an operator's token if the cluster has no list yet, and otherwise "".
-func (r *run) tokenForTrustList() (string, error) {
+// asOperatorIfFirst calls submit with an operator's token if the cluster has no list yet, and otherwise with "".
+// The key directory's own token stands in for a command that has none, or that of a different role.
+func (r *run) asOperatorIfFirst(submit func(token string) error) error {
 	if !r.nodes.TrustListDigestInForce().IsZero() {
-		return "", nil
-	}
-
-	if r.nodes.ReadKeyDirToken != nil {
-		if token, err := r.nodes.ReadKeyDirToken(); err == nil && token != "" {
-			return token, nil
-		}
+		return submit("")
 	}
 
 	token, err := r.nodes.ReadToken()
 	if err != nil {
-		return "", fmt.Errorf("a cluster accepts its first trust list only from an operator: %w", err)
+		err = fmt.Errorf("a cluster accepts its first trust list only from an operator: %w", err)
+	} else if err = submit(token); !isAccessDenied(err) {
+		return err
 	}
 
-	return token, nil
+	if r.nodes.ReadKeyDirToken != nil {
+		if ownToken, readErr := r.nodes.ReadKeyDirToken(); readErr == nil && ownToken != "" && ownToken != token {
+			return submit(ownToken)
+		}
+	}
+
+	return err
+}
+
+func isAccessDenied(err error) bool {
+	problem, isProblem := errors.AsType[*client.ProblemError](err)
+	return isProblem && (problem.Status == http.StatusUnauthorized || problem.Status == http.StatusForbidden)
 }
 
 // uploadTrustList sends trustList and shows the progress. --wait does not apply while the node is

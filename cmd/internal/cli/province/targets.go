@@ -90,7 +90,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*rollou
 		return nil, cli.ErrNoNode
 	}
 
-	if p != nil && *f.tokenFile == "" && fallbackProfile.HasAddresses(strings.Join(addresses, ",")) {
+	if p != nil && fallbackProfile.HasAddresses(strings.Join(addresses, ",")) {
 		nodes.ReadKeyDirToken = func() (string, error) { return p.OperatorToken(cli.KeyServerProtector()) }
 	}
 
