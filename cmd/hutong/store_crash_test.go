@@ -84,7 +84,7 @@ func TestStoreSurvivesKills(t *testing.T) {
 	s.waitForServiceStatus("NOT UP TO DATE")
 	s.must(db.Start(t.Context()))
 	s.waitForServiceStatus(fmt.Sprintf("authorities up to date: %d; loading: 0; waiting: 0; failing: 0; "+
-		"rows of no connected authority: 0, not valid: 0; rows that need manual review: 0;", crashAuthorityCount))
+		"rows of no connected authority: 0, valid: 0; rows that need manual review: 0;", crashAuthorityCount))
 
 	// The former leader catches up, and must give the same verdicts.
 	s.startNode(leader)

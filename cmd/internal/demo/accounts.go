@@ -83,6 +83,17 @@ func (f *demoFederation) createAccount(m *member, principal access.Principal) (a
 	return a, access.EnrolCertificate(m.AccessFilePath(), principal, certificate)
 }
 
+// createListSender returns the operator's account that sends the trust lists of m. The key that signs a
+// TLCP handshake cannot sign a request.
+func (f *demoFederation) createListSender(m *member) (a account, err error) {
+	if f.gm != nil {
+		return f.createAccount(m, access.Principal{Role: access.RoleOperator})
+	}
+
+	a.token, err = m.OperatorToken(m.provinceKeys.protector)
+	return a, err
+}
+
 // nextStaffNumber returns a number to use instead of a person's name, because access.yaml and
 // certificates are not encrypted.
 func (g *gmSetup) nextStaffNumber() string {

@@ -67,6 +67,7 @@ type member struct {
 	displayName, credentialLabel phrase.Text
 	typeName, typeCode           string // the type of credential that the province issues
 	mainIssuer                   *issuer
+	listSender                   account
 	// clusterSigns is true if the cluster signs the authority's batches, so that an officer can
 	// change a status in the console.
 	clusterSigns bool

@@ -154,18 +154,18 @@ func (p *Province) signTrustList(lifetimeDays int) error {
 }
 
 // PublishTrustList signs the draft of the trust list with the first list key and sends it to the
-// province's cluster.
-func (p *Province) PublishTrustList(ctx context.Context, cluster *localnet.Cluster, lifetimeDays int) error {
+// province's cluster. token is an operator's.
+func (p *Province) PublishTrustList(
+	ctx context.Context,
+	cluster *localnet.Cluster,
+	token string,
+	lifetimeDays int,
+) error {
 	if err := p.signTrustList(lifetimeDays); err != nil {
 		return err
 	}
 
 	signedList, err := p.TrustList.ListToPublish()
-	if err != nil {
-		return err
-	}
-
-	token, err := p.OperatorToken(p.protector)
 	if err != nil {
 		return err
 	}

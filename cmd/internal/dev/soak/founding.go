@@ -209,5 +209,5 @@ func (w *world) publishNationalList(ctx context.Context) error {
 }
 
 func (w *world) publishTrustList(ctx context.Context, m *member) error {
-	return m.PublishTrustList(ctx, m.cluster(), listLifetimeDays)
+	return m.PublishTrustList(ctx, m.cluster(), m.operatorToken, listLifetimeDays)
 }
