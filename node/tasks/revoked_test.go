@@ -87,7 +87,8 @@ func TestListedIdentityNumberBecomesATask(t *testing.T) {
 			certs.Template{CommonName: "041@011010519491231002X@张三@00000001"},
 			province.Authorities[0].StatusKey.Public(),
 		)
-		province.NewAnchors = append(province.NewAnchors, trusttest.Anchor("employee", province.Authorities[0].Code, employee))
+		anchor := trusttest.Anchor("employee", province.Authorities[0].Code, employee)
+		province.NewAnchors = append(province.NewAnchors, anchor)
 		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
 		time.Sleep(time.Minute)
 

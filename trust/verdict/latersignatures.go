@@ -47,7 +47,8 @@ func judgeSignatures(
 	rejudgeForRange := func(laterRevision *credential.Credential, revision credential.Credential, v *Verdict) *Verdict {
 		input := input
 		input.isIdentifierSignedLater = hasUnsignedIdentifier(&revision) && !hasUnsignedIdentifier(laterRevision)
-		if revision.File == laterRevision.File && revision.Tags == laterRevision.Tags && !input.isIdentifierSignedLater {
+		hasSameRange := revision.File == laterRevision.File && revision.Tags == laterRevision.Tags
+		if hasSameRange && !input.isIdentifierSignedLater {
 			return v
 		}
 

@@ -62,7 +62,8 @@ func TestAnUnsignedIdentifierRevealsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, after := judgeBeforeAndAfterRevocation(t, change)
-			if before.Result != after.Result || !reflect.DeepEqual(before.Reasons, after.Reasons) || after.StatusSince != 0 {
+			hasSameReasons := reflect.DeepEqual(before.Reasons, after.Reasons)
+			if before.Result != after.Result || !hasSameReasons || after.StatusSince != 0 {
 				t.Errorf("the revocation changes the verdict from %v to %v", findingsOf(before), findingsOf(after))
 			}
 

@@ -322,7 +322,10 @@ func TestDispatchAppliesTheOtherRoutesRules(t *testing.T) {
 func TestNotes(t *testing.T) {
 	handle := bytes.Repeat([]byte{0xab}, statuslog.HandleSize)
 	subject := statuslog.HandleSubject(handle)
-	disclosing := &verdict.Verdict{Result: verdict.Valid, Credential: &verdict.Credential{Intact: true, Disclosed: true}}
+	disclosing := &verdict.Verdict{
+		Result:     verdict.Valid,
+		Credential: &verdict.Credential{Intact: true, Disclosed: true},
+	}
 	rt := Route{Policy: Anyone, Audit: AuditLookup, Handle: func(c *Call) error {
 		c.Audit.RecordVerdict(&credential.Credential{Handle: handle}, disclosing)
 		c.Audit.RecordVerdict(&credential.Credential{Identifier: "ID"}, &verdict.Verdict{Subject: subject})

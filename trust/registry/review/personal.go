@@ -122,5 +122,6 @@ func isOldIdentityNumber(number string, followsAtSign bool) bool {
 	}
 
 	checks := identifier.CheckCitizenNumber(number[:6] + "19" + number[6:] + "0")
-	return checks.DateOK && number[6] >= '3' && (followsAtSign || (checks.ProvinceOK && !isOrganizationCode(number[6:])))
+	isUnlikeOtherNumbers := followsAtSign || (checks.ProvinceOK && !isOrganizationCode(number[6:]))
+	return checks.DateOK && number[6] >= '3' && isUnlikeOtherNumbers
 }

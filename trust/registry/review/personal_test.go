@@ -25,7 +25,7 @@ func TestCheckNoIdentityNumber(t *testing.T) {
 		"in lower case":          {der.IA5String("11010519491231002x"), review.ErrIdentityNumber},
 		"in full width":          {der.IA5String("１１０１０５１９４９１２３１００２Ｘ"), review.ErrIdentityNumber},
 		"in a BMPString":         {der.Element(bmpStringTag, bmpText), review.ErrIdentityNumber},
-		"in an extension":        {der.OctetString(der.Set(der.Tagged(0, der.IA5String(number)))), review.ErrIdentityNumber},
+		"in an extension":        {der.OctetString(der.Tagged(0, der.IA5String(number))), review.ErrIdentityNumber},
 		"as a bare extension":    {der.OctetString([]byte(number)), review.ErrIdentityNumber},
 		"after a credit code":    {der.IA5String("113100000024200840@" + number), review.ErrIdentityNumber},
 		"with a counter":         {der.IA5String("Zhang99000019900101001701"), review.ErrIdentityNumber},
@@ -36,7 +36,8 @@ func TestCheckNoIdentityNumber(t *testing.T) {
 		"a long serial number":   {der.IA5String("77000" + number), nil},
 	} {
 		// The tags of the sequences are the digit 0.
-		cert := &certs.Certificate{Raw: der.Sequence(der.Sequence(), test.element, der.Sequence()), NotBefore: 1_800_000_000}
+		raw := der.Sequence(der.Sequence(), test.element, der.Sequence())
+		cert := &certs.Certificate{Raw: raw, NotBefore: 1_800_000_000}
 		if err := review.CheckNoIdentityNumber(cert); !errors.Is(err, test.want) {
 			t.Errorf("%s: CheckNoIdentityNumber() = %v, want %v", name, err, test.want)
 		}

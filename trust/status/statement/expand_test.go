@@ -351,7 +351,8 @@ func TestCheckCorrection(t *testing.T) {
 }
 
 func TestABackdatedSuspensionReplacesAStopMark(t *testing.T) {
-	key := statement.LicenceKeySubject(trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), 1))), issuer, "", "17")
+	subjectKey := trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), 1)))
+	key := statement.LicenceKeySubject(subjectKey, issuer, "", "17")
 	log := new(fakeLog)
 	mark := changedTo(statuslog.StatusOther, "sync:by-person")
 	mark.Subject = key

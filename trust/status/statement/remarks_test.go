@@ -51,7 +51,8 @@ func TestOnlyFixedTermsArePublished(t *testing.T) {
 
 		hasDropped := statement.DropFreeText(&e)
 		if got := e.Reason + "|" + e.SourceStatusCode; got != test.want || hasDropped != hasFreeText {
-			t.Errorf("DropFreeText(%s %q) = %t, leaving %q; want %q", test.kind, test.remarks, hasDropped, got, test.want)
+			t.Errorf("DropFreeText(%s %q) = %t, leaving %q; want %q",
+				test.kind, test.remarks, hasDropped, got, test.want)
 		}
 	}
 }
@@ -62,7 +63,8 @@ func TestARefusedReasonGetsTheTerms(t *testing.T) {
 		t.Fatalf("CheckReason() = %v, want ErrUnknownReason", err)
 	}
 
-	if text := err.Error(); strings.Contains(text, "张三") || !strings.Contains(text, strings.Join(statement.Reasons, " ")) {
+	text := err.Error()
+	if strings.Contains(text, "张三") || !strings.Contains(text, strings.Join(statement.Reasons, " ")) {
 		t.Errorf("CheckReason() = %q, want all terms and not the reason", text)
 	}
 }
