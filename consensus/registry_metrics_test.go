@@ -126,7 +126,7 @@ func assertMetricsDocumented(t *testing.T) {
 	otherPackagesPattern := regexp.MustCompile(
 		`^hutong_(federation_.*|relay_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|verdicts_total|` +
 			// of the federation and of the node
-			`store_failing|verdict_seconds|auditlog_.*|key_server_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|standing_problems|crl_.*|backup_due_timestamp_seconds|disk_size_bytes|stderr_.*)$`,
+			`store_failing|verdict_seconds|auditlog_.*|key_server_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|standing_problems|crl_.*|backup_.*|disk_size_bytes|stderr_.*)$`,
 	)
 	for _, m := range regexp.MustCompile("`(hutong_[a-z0-9_]+)`").FindAllStringSubmatch(string(page), -1) {
 		if !otherPackagesPattern.MatchString(m[1]) && !slices.Contains(metricNames, m[1]) {

@@ -627,23 +627,24 @@ func (f *folderTest) affirmBesideConnector() {
 	}
 }
 
-// checkPermanentFile reads a declared and an unknown expiry date at a counter, and on its receipts.
+// checkPermanentFile reads an unknown and a declared expiry date at a counter, and the latter on a receipt.
 func (f *folderTest) checkPermanentFile() {
 	p := browsertest.Open(f.T, "http://"+f.localNode.APIAddress()+"/console/check.html?lang="+f.language)
 	f.saveFile("licence.ofd", f.files["licence.ofd"])
-	for name, want := range map[string]string{
-		"permanent.pdf": f.localize("长期（签发机关声明）", "Permanent (declared by the issuer)"),
-		"licence.ofd":   f.localize("未掌握，请核对证面日期", "Not known; check the date on the document"),
-	} {
-		p.Upload("#files", filepath.Join(f.dir, name))
-		p.WaitForText(".verdict.ok .facts", want)
-		p.WaitFor(`!document.querySelector(".caution")`)
-		p.AssertScreenAccessibleAndErrorFree("check-validity-" + name + "-" + f.language)
-		p.SendKeys(kb.F8)
-		p.WaitForText(".receipt", want)
-		p.AssertScreenAccessibleAndErrorFree("receipt-validity-" + name + "-" + f.language)
-		p.SendKeys(kb.Escape)
-	}
+	p.Upload("#files", filepath.Join(f.dir, "licence.ofd"))
+	unknown := f.localize("未掌握，请核对证面日期", "Not known; check the date on the document")
+	p.WaitForText(".verdict:not(.ok) .facts", unknown)
+	p.AssertScreenAccessibleAndErrorFree("check-validity-unknown-" + f.language)
+
+	permanent := f.localize("长期（签发机关声明）", "Permanent (declared by the issuer)")
+	p.Upload("#files", filepath.Join(f.dir, "permanent.pdf"))
+	p.WaitForText(".verdict.ok .facts", permanent)
+	p.WaitFor(`!document.querySelector(".caution")`)
+	p.AssertScreenAccessibleAndErrorFree("check-validity-permanent-" + f.language)
+	p.SendKeys(kb.F8)
+	p.WaitForText(".receipt", permanent)
+	p.AssertScreenAccessibleAndErrorFree("receipt-validity-permanent-" + f.language)
+	p.SendKeys(kb.Escape)
 }
 
 // first.pdf and second.pdf are revisions of one permit. Revoking it by the digests from the exported

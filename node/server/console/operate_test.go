@@ -133,6 +133,7 @@ func TestOperateStates(t *testing.T) {
 		editResponse("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`)
 	}
 
+	editResponse("/v1/tasks", `window.firstTask ??= b.tasks[0]`)
 	p.WaitFor(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
 	p.WaitFor(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("峰值"))`)
 	p.Press("节点与备份管理")
@@ -153,7 +154,7 @@ func TestOperateStates(t *testing.T) {
 	p.Eval(`location.hash = ""`, nil)
 	editResponse("/v1/tasks", `b.tasks = []`)
 	refreshUntilShown(p, "operate-well", "核验服务正常，暂无待办事项")
-	editResponse("/v1/tasks", `b.tasks = b.tasks.filter((task) => task.level === "notice").slice(0, 1)`)
+	editResponse("/v1/tasks", `b.tasks = [{ ...firstTask, level: "notice" }]`)
 	refreshUntilShown(p, "operate", "有 1 项例行工作")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
 	refreshUntilShown(p, "operate-stopped", "本节点目前无法提供核验服务")
