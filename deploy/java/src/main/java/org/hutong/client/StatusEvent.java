@@ -76,13 +76,13 @@ public final class StatusEvent {
         return this;
     }
 
-    /** Sets the reason. Every province can read it, so only fixed terms are published. */
+    /** Sets the reason. Every province can read it, so it must be one of the manual's fixed terms. */
     public StatusEvent reason(String text) {
         reason = "".equals(text) ? null : text;
         return this;
     }
 
-    /** Sets the status code of the authority's own system. */
+    /** Sets the source status code. Only "unlisted" is published; a signed batch with another is refused. */
     public StatusEvent sourceStatusCode(String code) {
         sourceStatusCode = "".equals(code) ? null : code;
         return this;

@@ -39,7 +39,7 @@ final class SignerTest {
         List<StatusEvent> events = Arrays.asList(
             StatusEvent.ofHandle(handle, Status.SUPERSEDED)
                 .reason("换证")
-                .sourceStatusCode("08")
+                .sourceStatusCode("unlisted")
                 .successor("310000", successor),
             StatusEvent.ofSubject(successor, Status.VALID)
                 .expires(Instant.parse("2200-01-01T00:00:00Z")));
