@@ -123,7 +123,7 @@ final class ClientTest {
         new Thread(poll).start();
         equal("a poll without changes", node.feed(PROVINCE, first.next(), 1).next(), first.next());
 
-        String reason = "伪造\"材料\"";
+        String reason = "材料虚假";
         List<StatusEvent> revoke =
             singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED).reason(reason).effective(Instant.now()));
         Json receipt = node.push(authority, "java-1", revoke);
@@ -146,8 +146,11 @@ final class ClientTest {
         page = other.feed(PROVINCE, page.next(), 30);
         equal("a correction", page.changes().get(0).text("status"), "valid");
 
-        node.push(authority, "java-4", singletonList(StatusEvent.ofIdentifier("verbatim:JAVA.1", Status.NOT_ACTIVE)));
-        String subject = other.feed(PROVINCE, page.next(), 30).changes().get(0).text("subject");
+        StatusEvent pause = StatusEvent.ofIdentifier("verbatim:JAVA.1", Status.NOT_ACTIVE).reason("伪造\"材料\"");
+        node.push(authority, "java-4", singletonList(pause));
+        Json change = other.feed(PROVINCE, page.next(), 30).changes().get(0);
+        equal("free text is dropped", change.text("reason"), null);
+        String subject = change.text("subject");
         equal("by identifier", other.statusByIdentifier(PROVINCE, "verbatim:JAVA.1").text("subject"), subject);
     }
 }
