@@ -45,6 +45,15 @@ func CheckNoIdentityNumber(c *certs.Certificate) error {
 	return nil
 }
 
+// DisplaySubject returns the subject of c for display. If c has an identity number, long numbers are masked.
+func DisplaySubject(c *certs.Certificate) string {
+	if CheckNoIdentityNumber(c) == nil {
+		return c.SubjectText
+	}
+
+	return numberPattern.ReplaceAllString(width.Narrow.String(c.SubjectText), "$1***")
+}
+
 // CheckAnchorNames returns ErrPersonalName if one of the names of a new anchor has an identity number.
 func CheckAnchorNames(now trust.Time, names ...string) error {
 	if newNumberFinder(now).isInText([]byte(strings.Join(names, " "))) {

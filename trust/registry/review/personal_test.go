@@ -44,6 +44,19 @@ func TestCheckNoIdentityNumber(t *testing.T) {
 	}
 }
 
+func TestDisplaySubjectMasksOnlyIdentityNumbers(t *testing.T) {
+	for subject, want := range map[string]string{
+		"CN=041@011010519491231002X@张三@00000001,C=CN": "CN=041@***@张三@00000001,C=CN",
+		"CN=张三１１０１０５１９４９１２３１００２Ｘ":                     "CN=张三***",
+		"CN=示例局@113100000024200840":                   "CN=示例局@113100000024200840",
+	} {
+		cert := &certs.Certificate{Raw: der.IA5String(subject), SubjectText: subject, NotBefore: 1_800_000_000}
+		if got := review.DisplaySubject(cert); got != want {
+			t.Errorf("DisplaySubject(%s) = %s, want %s", subject, got, want)
+		}
+	}
+}
+
 func TestCheckAnchorNames(t *testing.T) {
 	const now = 1_800_000_000
 	if err := review.CheckAnchorNames(now, "bureau", "赵六 990000199001010017"); !errors.Is(err, review.ErrPersonalName) {

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // The flags that answer the questions.
@@ -94,7 +95,7 @@ func PrintRejectedRows(w i18n.Printer, choice *enrol.Choice) {
 
 // Title returns the name under which the menu shows a row.
 func Title(row *enrol.Row) string {
-	return i18n.Printable(cmp.Or(row.Name, row.Certificate.SubjectText))
+	return i18n.Printable(cmp.Or(row.Name, review.DisplaySubject(row.Certificate)))
 }
 
 // Print prints the entries of the menu.
@@ -120,7 +121,7 @@ func (d *Dialog) addIdentity(t *cli.Table, row *enrol.Row) {
 		t.AddField("  change", describeChange(row))
 	}
 
-	t.AddField("  subject", i18n.Printable(row.Certificate.SubjectText))
+	t.AddField("  subject", i18n.Printable(review.DisplaySubject(row.Certificate)))
 	switch {
 	case !row.IsIssuer():
 		t.AddField("  role", describeRole(row.Roles[0]))
