@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,6 +89,24 @@ func TestRecordsSurviveTheLossOfEachDisk(t *testing.T) {
 			c.assertVerdictRows(6, 6)
 		}
 	})
+}
+
+// A node with a new disk learns of a member that is down from the third, whichever of them holds its
+// copies. Otherwise nobody could report that member's loss once the third has gone too.
+func TestNewStoreLearnsOfAMemberThatIsDown(t *testing.T) {
+	for _, downID := range []string{"b", "c"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startNodesABC(t, shanghai, noDeliverer, defaultConfig)
+			advanceClock(time.Minute)
+			c.kill(downID)
+			c.killAndWipeDisk("a")
+			c.start("a")
+			advanceClock(15 * time.Second)
+			if known := c.node("a").knownNodeIDs(); !slices.Contains(known, downID) {
+				t.Errorf("knownNodeIDs() = %v, want %s among them", known, downID)
+			}
+		})
+	}
 }
 
 // A record that waits for an unreachable province outlives its node's disk, and no copy of it

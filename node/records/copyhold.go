@@ -101,15 +101,12 @@ func (m *Manager) updateHeldCopy(storeID int64, change func(*heldCopy) error) er
 // serveCopy stores copies durably. They count neither as received records nor as refusals.
 func (m *Manager) serveCopy(_ context.Context, r copyRequest) (copyResponse, error) {
 	m.observeSummary(r.Summary)
-	for _, s := range r.MemberSummaries {
-		m.observeRelayedSummary(s)
-	}
-
+	m.observeRelayedSummaries(r.MemberSummaries)
 	if err := m.noteAdoptedStores(r.AdoptedStores); err != nil {
 		return copyResponse{}, err
 	}
 
-	response := copyResponse{RunID: m.currentSummary().RunID}
+	response := copyResponse{RunID: m.currentSummary().RunID, MemberSummaries: m.summariesToRelay()}
 	isSameRun := r.HolderRunID == response.RunID
 	err := m.updateHeldCopy(r.Summary.StoreID, func(held *heldCopy) error {
 		held.NodeID = r.Summary.NodeID

@@ -2,7 +2,6 @@ package records
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -65,6 +64,8 @@ type copyResponse struct {
 	_           struct{} `cbor:",toarray"`
 	RunID       int64
 	CopiedUntil trust.Time
+	// As in the request. In a cluster of three, the member that is down may be the sender's only other source.
+	MemberSummaries []storeSummary
 }
 
 // copyProgress is what a store remembers about its copies across a restart.
@@ -262,6 +263,7 @@ func (m *Manager) sendCopyPage(ctx context.Context, holderID string) (hasMore bo
 		return false, err
 	}
 
+	m.observeRelayedSummaries(response.MemberSummaries)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -380,10 +382,7 @@ func (m *Manager) newCopyRequest() (copyRequest, error) {
 		KeepsRows:   slices.Contains(s.kinds, row.KindVerdict),
 	}
 
-	m.mu.Lock()
-	request.MemberSummaries = slices.Collect(maps.Values(m.memberSummaries))
-	m.mu.Unlock()
-
+	request.MemberSummaries = m.summariesToRelay()
 	request.AdoptedStores = map[int64]coverage{}
 	for _, held := range m.heldCopies.all() {
 		if held.IsAdopted {

@@ -189,19 +189,28 @@ func (m *Manager) observeSummary(s storeSummary) {
 	m.accountedSince = min(m.accountedSince, s.AccountedSince)
 }
 
-// observeRelayedSummary saves a summary that a third node has passed on, if this node has never heard
-// from that member. Otherwise the relayed summary may be the older one.
-func (m *Manager) observeRelayedSummary(s storeSummary) {
-	if s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
-		return
-	}
+// summariesToRelay returns the summaries of the other members.
+func (m *Manager) summariesToRelay() []storeSummary {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.memberSummaries))
+}
+
+// observeRelayedSummaries saves the summaries that a third node has passed on, but only of members from
+// which this node has never heard. Otherwise the relayed summary may be the older one.
+func (m *Manager) observeRelayedSummaries(summaries []storeSummary) {
+	summaries = slices.DeleteFunc(summaries, func(s storeSummary) bool {
+		return s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID)
+	})
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if _, isKnown := m.memberSummaries[s.NodeID]; !isKnown {
-		m.memberSummaries[s.NodeID] = s
-		m.summaryDirty = true
+	for _, s := range summaries {
+		if _, isKnown := m.memberSummaries[s.NodeID]; !isKnown {
+			m.memberSummaries[s.NodeID] = s
+			m.summaryDirty = true
+		}
 	}
 }
 
