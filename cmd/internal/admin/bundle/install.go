@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -219,7 +218,9 @@ func (in *installation) checkStagedConfig() error {
 	in.newCfg.SourceFile.IgnoreSerials = in.Pin == ""
 	err := in.CheckConfig(in.newCfg)
 	if errors.Is(err, atrest.ErrMissingKey) { // an old bundle is a likelier cause than corrupt data
-		return cmp.Or(in.checkKeys(), err)
+		if keysErr := in.checkKeys(); keysErr != nil {
+			return keysErr
+		}
 	}
 
 	return err
