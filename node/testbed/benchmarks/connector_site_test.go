@@ -81,14 +81,17 @@ func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
 
 	f := startFederation(tb, plan)
 	owner := f.Provinces[sample.Code].Authorities[0]
-	return &connectorSite{
+	s := &connectorSite{
 		Federation:  f,
 		program:     plan.Binary,
 		homeNode:    f.Clusters[0].Nodes[0],
 		authorities: []*trusttest.Authority{owner},
-		token:       owner.Token,
 		syncArgs:    []string{"--query", "SELECT identifier, status, changed FROM licences"},
 	}
+
+	s.addTokens(tb)
+	s.token = owner.Token
+	return s
 }
 
 // useSmallReserve is like useProductionSettings, but keeps the nodes' emergency reserves from taking

@@ -98,12 +98,12 @@ func startStoreSite(b *testing.B, authorityCount, rowCount int) *connectorSite {
 	return s
 }
 
-// addTokens publishes the tokens of all authorities at once.
-func (s *connectorSite) addTokens(b *testing.B) {
+// addTokens gives each authority a program's token, and publishes them at once.
+func (s *connectorSite) addTokens(tb testing.TB) {
 	var principals []access.Principal
 	authoritiesByCode := map[string]*trusttest.Authority{}
 	for _, a := range s.authorities {
-		principals = append(principals, access.Principal{Name: a.ID, Authority: a.Code, Machine: true})
+		principals = append(principals, access.Principal{Name: "program-" + a.ID, Authority: a.Code, Machine: true})
 		authoritiesByCode[a.Code] = a
 	}
 
@@ -113,11 +113,11 @@ func (s *connectorSite) addTokens(b *testing.B) {
 	}
 
 	if err := access.AddPrincipals(s.homeNode.Settings.DraftFile, principals, keepToken); err != nil {
-		b.Fatal(err)
+		tb.Fatal(err)
 	}
 
 	if err := s.homeNode.PublishSettings(); err != nil {
-		b.Fatal(err)
+		tb.Fatal(err)
 	}
 }
 

@@ -168,7 +168,7 @@ func publishToLeader[T any](
 				return err
 			}
 
-			_, err = send(leader.Client, ctx, envelope)
+			_, err = client.RetryWhileBusy(ctx, func() (T, error) { return send(leader.Client, ctx, envelope) })
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
 				return Permanent(err)
 			}

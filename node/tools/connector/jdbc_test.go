@@ -348,7 +348,7 @@ func testOrphanedReader(o *office, program string) {
 		"--jdbc", o.database.ClassPath,
 		"--query", "SELECT id AS identifier, zt AS status FROM "+o.table+" WHERE pg_sleep(600) IS NULL",
 	)
-	cmd.Env = append(os.Environ(), "JAVA_TOOL_OPTIONS=", "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address)
+	cmd.Env = append(os.Environ(), "JAVA_TOOL_OPTIONS=", "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
 	must(0, cmd.Start())
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
@@ -366,7 +366,7 @@ func testOrphanedReader(o *office, program string) {
 
 	for _, name := range []string{"cmdline", "environ"} {
 		text := string(must(os.ReadFile(fmt.Sprintf("/proc/%d/%s", pids[0], name))))
-		if strings.Contains(text, servers.DatabasePassword) || strings.Contains(text, o.Token) {
+		if strings.Contains(text, servers.DatabasePassword) || strings.Contains(text, o.cfg.Token) {
 			o.Errorf("the reader's %s has the password or the token", name)
 		}
 	}

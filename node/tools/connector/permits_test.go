@@ -3,19 +3,15 @@
 package connector_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
@@ -50,7 +46,6 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 				o.fileB = o.newSealedPDF(-2)
 				o.execSQL("ALTER TABLE $T ADD pdf varchar(500), ADD expires varchar(20)")
 				o.selectColumns("pdf AS file, expires, changed")
-				o.useMachineToken()
 				test(o)
 			})
 		}
@@ -86,20 +81,6 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"the table needs no approval":   tableNeedsNoApproval,
 		"another program is not exempt": otherProgramProposes,
 	})
-}
-
-// useMachineToken gives the connector the token of a program, as in an authority's profile.
-func (o *office) useMachineToken() {
-	principal := access.Principal{Name: "program-" + o.ID, Authority: o.Code, Machine: true}
-	o.cfg.Token = must(o.Nodes()[0].AddToken(principal))
-
-	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
-	defer cancel()
-
-	must(0, nodetest.WaitFor(ctx, "the node knows the token", func() (bool, error) {
-		_, err := o.node.AuthorityProfile(ctx, o.cfg.Token)
-		return err == nil, nil
-	}))
 }
 
 func (o *permitOffice) selectColumns(columns string) {

@@ -62,7 +62,7 @@ func (o *office) hundredRowsStartingWith(words ...string) []string {
 
 func testRunNeedsInterval(o *office) {
 	o.Authority = o.Provinces[province].Authorities[0]
-	o.cfg.Token = o.Token
+	o.cfg.Token = o.machineTokens[o.Code]
 	o.setExport(o.hundredRowsStartingWith("吊销")...)
 	c, closeConnector := o.openConnector()
 	err := c.Run(o.Context())

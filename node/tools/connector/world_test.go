@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/node/tools/connector"
@@ -43,6 +44,7 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 type world struct {
 	*nodetest.Federation
 	node               *client.Client
+	machineTokens      map[string]string // by authority; its own Token is an officer's
 	usedAuthorityCount atomic.Int32
 }
 
@@ -66,7 +68,7 @@ func startWorld(t testing.TB, rate config.Rate, approvalAbove uint32) *world {
 	f := must(nodetest.New(nodetest.Plan{UseSockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
 	must(0, f.Start())
-	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))
+	must(0, f.PublishNational(t.Context()))
 	l := f.Provinces[province].DraftList()
 	l.ApprovalAbove = approvalAbove
 	for i := range l.Anchors {
@@ -77,8 +79,34 @@ func startWorld(t testing.TB, rate config.Rate, approvalAbove uint32) *world {
 		}
 	}
 
-	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
-	return &world{Federation: f, node: f.Nodes()[0].Client}
+	must(0, f.Publish(t.Context(), l))
+	w := &world{Federation: f, node: f.Nodes()[0].Client}
+	w.addMachineTokens(t.Context())
+	return w
+}
+
+// addMachineTokens gives each authority the token of a program, as in its profile.
+func (w *world) addMachineTokens(ctx context.Context) {
+	var principals []access.Principal
+	for _, a := range w.Provinces[province].Authorities {
+		principals = append(principals, access.Principal{Name: "program-" + a.ID, Authority: a.Code, Machine: true})
+	}
+
+	w.machineTokens = map[string]string{}
+	must(0, access.AddPrincipals(w.Nodes()[0].Settings.DraftFile, principals,
+		func(p access.Principal, token string) error {
+			w.machineTokens[p.Authority] = token
+			return nil
+		}))
+
+	must(0, w.Nodes()[0].PublishSettings())
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+
+	must(0, nodetest.WaitFor(ctx, "the node knows the tokens", func() (bool, error) {
+		_, err := w.node.AuthorityProfile(ctx, w.machineTokens[principals[0].Authority])
+		return err == nil, nil
+	}))
 }
 
 // An office is an authority with a table, and the settings of its connector.
@@ -134,7 +162,7 @@ func (w *world) newDatabaseOffice(t testing.TB, db *servers.Database, n int) *of
 	}
 	o.cfg = connector.Config{
 		Client:       w.node,
-		Token:        o.Token,
+		Token:        w.machineTokens[o.Code],
 		StateDir:     t.TempDir(),
 		Log:          slog.New(slog.NewTextHandler(&o.log, nil)),
 		StatusByWord: map[string]statuslog.Status{},
@@ -167,7 +195,7 @@ func (w *world) newFileOffice(t *testing.T) *office {
 	o.database.Address = "postgres://localhost/unused"
 	o.cfg = connector.Config{
 		Client:   w.node,
-		Token:    o.Token,
+		Token:    w.machineTokens[o.Code],
 		StateDir: t.TempDir(),
 		Log:      slog.New(slog.NewTextHandler(&o.log, nil)),
 	}

@@ -4,7 +4,6 @@ package connector_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -74,7 +73,7 @@ func testKilledConnector(o *office, program string) {
 			"--query", o.database.Query, "--limit", "100000",
 		)
 		var output strings.Builder
-		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address)
+		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
 		cmd.Stdout = &output
 		cmd.Stderr = &output
 		must(0, cmd.Start())
@@ -161,20 +160,20 @@ func testConcurrentConnectors(o *office) {
 	o.assertEventsPerLicence(30, 1)
 }
 
-// testSecondOfficer starts with a person's token, which the cluster treats as a leader of release 1.0
-// treats every token.
+// testSecondOfficer starts with a person's token, which a connector cannot use.
 func testSecondOfficer(o *office) {
+	o.cfg.Token = o.Token
 	o.updateStatus("吊销", "n < 2")
 	o.updateStatus("暂扣", "n BETWEEN 2 AND 6") // above the daily allowance
-	if _, err := o.runPass(); !errors.Is(err, connector.ErrApprovalRequired) {
-		o.Fatalf("RunPass() = %v, want ErrApprovalRequired", err)
+	if _, err := o.runPass(); err == nil || !strings.Contains(err.Error(), "a program's access token") {
+		o.Fatalf("RunPass() = %v, want an error that asks for a program's token", err)
 	}
 
 	if !o.fetchProfile().Overdue {
 		o.Error("the connector has sent a heartbeat although its changes were refused")
 	}
 
-	o.useMachineToken()
+	o.cfg.Token = o.machineTokens[o.Code]
 	o.assertPassSends(7)
 	o.assertStatuses("revoked revoked suspended")
 	if o.fetchProfile().Overdue {
