@@ -81,6 +81,30 @@ func TestRevocationsOvertakeListings(t *testing.T) {
 	})
 }
 
+// Every poll finds a new licence, and sends it.
+func TestBusyAuthorityIsListedToo(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		w.startAndLoad()
+		w.addLargeLoad(1200 * time.Millisecond)
+		w.waitForLoadToStart()
+
+		const newCount = 150
+		for i := range newCount {
+			serial := licencesPerAuthority + largeLoad + i
+			w.change(func() { w.addRows(loadingAuthority, serial, serial+1) })
+			w.setStatus("valid", loadingAuthority, serial)
+			w.sleep(time.Second / 3)
+		}
+
+		if count := w.listedCount(); count < largeLoad {
+			t.Errorf("%d licences are listed while the table keeps changing, want at least %d", count, largeLoad)
+		}
+
+		w.sleep(5 * time.Second)
+		w.assertListedOnce(fileSerial + newCount)
+	})
+}
+
 // Each batch takes so long that the whole load takes longer than the heartbeat interval.
 func TestHeartbeatsContinueDuringListings(t *testing.T) {
 	const interval = 2 * time.Minute

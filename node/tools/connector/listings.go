@@ -24,10 +24,11 @@ import (
 
 // A backlog is what a tenant knows about its tableBacklog.
 type backlog struct {
-	hasRows    bool
-	cursor     rules.RowKey // the keys below it have been removed, and a turn need not step over their tombstones
-	lastTurnAt time.Time
-	err        error // why no listings are sent until the next comparison, or nil
+	hasRows     bool
+	cursor      rules.RowKey // the keys below it have been removed, and a turn need not step over their tombstones
+	lastTurnAt  time.Time
+	minSnapshot uint64 // the first that began after the last turn
+	err         error  // why no listings are sent until the next comparison, or nil
 }
 
 // restart is called when a comparison has ended, which may have added keys anywhere.
@@ -111,13 +112,13 @@ func (t *tenant) hasListingsToSend() bool {
 //
 // A turn reads its batches back from the log, after which the tenant needs a newer read of the table to send
 // its changes; see canSend. So each turn must be followed by a poll, and without polls, no turn may overlap a
-// comparison.
+// comparison. A turn does not itself need canSend, which never holds if every poll has something to send.
 func (t *tenant) mayTakeTurn() bool {
 	switch {
 	case !t.hasListingsToSend(), t.awaitsRows, t.isDue:
 		return false
 	case t.canPoll():
-		return t.canSend()
+		return t.storedSnapshotID >= t.backlog.minSnapshot
 	}
 
 	return !t.awaitsComparison
@@ -188,6 +189,7 @@ func (t *tenant) takeTurn(ctx context.Context, deadline time.Time) {
 
 	t.backlog.lastTurnAt = time.Now()
 	err := t.sendBacklog(ctx, deadline)
+	t.backlog.minSnapshot = t.connector.nextSnapshotID()
 	if ctx.Err() != nil || (t.connector.isService && isTransient(err)) {
 		return
 	}
