@@ -47,6 +47,7 @@ func TestMoveUnderLoad(t *testing.T) {
 		shanghai.waitForResult(licence, want)
 	}
 
+	zhejiang.listNeverRevoked()
 	writers := []*revoker{zhejiang.startOfficer(), zhejiang.startConnector()}
 	var revokedLicences []verdict.Request
 	for i, authority := range authorities {
@@ -172,6 +173,14 @@ func (p *livePilot) newOfficerRevocation() func(serial int) error {
 	}
 }
 
+// listNeverRevoked has the officer list the bureau's licence that stays valid.
+func (p *livePilot) listNeverRevoked() {
+	officer := &livePilot{TB: p.TB, program: p.program, dir: p.TempDir()}
+	officer.writeFile("licence.ofd", p.licence(p.bureau, neverRevoked).Credential)
+	officer.run("use " + filepath.Join(p.dir, "profiles", p.bureau.Code+"-officer.profile"))
+	officer.run("issuer affirm licence.ofd --expires never")
+}
+
 func (p *livePilot) startOfficer() *revoker { return p.startRevoker(p.newOfficerRevocation()) }
 
 // startConnector connects the police's table in PostgreSQL, and starts to revoke its rows.
@@ -250,6 +259,7 @@ func BenchmarkMove(b *testing.B) {
 	for b.Loop() {
 		shanghai := startLivePilot(b, program, "310000")
 		pilot := startLivePilot(b, program, "330000")
+		pilot.listNeverRevoked()
 		pilot.revokeAMillion()
 		pilot.run("backup save ../pilot.backup")
 		pilot.prepareMove(shanghai)
@@ -263,6 +273,9 @@ func BenchmarkMove(b *testing.B) {
 		startedAt := time.Now()
 		pilot.run("backup restore ../pilot.backup --force --no-other-province" + nodeFlags(restoredNode))
 		pilot.startNode(restoredNode)
+		pilot.waitUntil("the loss is acknowledged", func() bool {
+			return pilot.newCommand(program+" status loss --acknowledge").Run() == nil
+		})
 		pilot.waitForResult(licence, verdict.Valid)
 		restoreSeconds := time.Since(startedAt).Seconds()
 		endProcess(pilot.nodes[restoredNode], syscall.SIGTERM)

@@ -71,8 +71,12 @@ func (u *upgrade) enrol(program, id, code, importFlags string) {
 		id, code))
 	u.runLine(program, fmt.Sprintf("province anchor import %s/issuer.json --dir shanghai --signer operator --type %s --format HT1 --format PDF %s",
 		id, upgradeLicence, importFlags))
-	token := u.runLine(program, fmt.Sprintf("province access add %s --dir shanghai --authority %s --out -", id, code))
-	u.writeFile(id+".token", token)
+	command := fmt.Sprintf("province access add %s --dir shanghai --authority %s --out -", id, code)
+	if id == "market" { // it has the connector
+		command += " --machine"
+	}
+
+	u.writeFile(id+".token", u.runLine(program, command))
 }
 
 func (u *upgrade) publishTrustList(program string) {

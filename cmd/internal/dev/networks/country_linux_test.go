@@ -72,6 +72,12 @@ func newCountry(t *testing.T) *country {
 		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s",
 			p.code, strings.Join(ips, ","))
 		c.run("national admit --dir national %s/request.json", p.code)
+
+		// The mirrors have no bundles, and therefore no tokens.
+		settingsFile := filepath.Join(c.dir, p.code, "settings.yaml")
+		text := string(trusttest.Must(os.ReadFile(settingsFile)))
+		text = strings.Replace(text, "\napi:\n", "\napi:\n  followers: [10.77.0.0/24]\n", 1)
+		c.must(os.WriteFile(settingsFile, []byte(text), 0o600))
 	}
 
 	c.run("national sign --dir national --key national/keys/national-1.pem --yes")
@@ -134,7 +140,7 @@ func (c *country) startMirrors() {
 		m := &machine{host: host, url: "http://" + netlab.IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
 		args := []string{
 			"node", "run", "--national", pin, "--dir", name, "--listen", netlab.IP(host) + ":8201",
-			"--region", m.region,
+			"--region", m.region, "--followers", "10.77.0.0/24",
 		}
 		switch {
 		case i == mirrors-1:

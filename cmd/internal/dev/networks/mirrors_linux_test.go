@@ -135,7 +135,9 @@ func newDrill(c *country) *drill {
 				ExpiresAt: now.Add(24 * time.Hour),
 			})
 			c.must(err)
-			d.credentials = append(d.credentials, &trackedCredential{text: text, handle: handle[:], by: by})
+			p := &trackedCredential{text: text, handle: handle[:], by: by}
+			d.credentials = append(d.credentials, p)
+			d.pushStatus(p, statuslog.StatusValid, statuslog.MinEffectiveTime) // a listing
 		}
 	}
 
@@ -146,24 +148,28 @@ func newDrill(c *country) *drill {
 func (d *drill) revokeNext() {
 	for range d.issuers {
 		p := d.credentials[d.next]
-		now := trust.TimeOf(time.Now())
 		d.next++
 		p.stage.Store(revoking)
-		event := statuslog.Event{
-			Kind:      statuslog.KindCredential,
-			Subject:   statuslog.HandleSubject(p.handle),
-			Status:    statuslog.StatusRevoked,
-			Effective: now,
-		}
-		d.waitFor("a revocation", func(ctx context.Context) error {
-			_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
-				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
-				return authority.ToSendError(err)
-			})
-
-			return err
-		})
+		d.pushStatus(p, statuslog.StatusRevoked, trust.TimeOf(time.Now()))
 	}
+}
+
+func (d *drill) pushStatus(p *trackedCredential, status statuslog.Status, effectiveAt trust.Time) {
+	event := statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(p.handle),
+		Status:    status,
+		Effective: effectiveAt,
+	}
+	now := trust.TimeOf(time.Now())
+	d.waitFor("the status "+status.String(), func(ctx context.Context) error {
+		_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
+			_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
+			return authority.ToSendError(err)
+		})
+
+		return err
+	})
 }
 
 // waitForAllToCatchUp waits until each running machine by itself gives the latest verdict on every
