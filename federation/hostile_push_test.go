@@ -309,7 +309,11 @@ func TestPeerWithADifferentProtocolVersion(t *testing.T) {
 				w.at[code].addHost()
 			}
 
+			// A host's identify service learns of protocols in a goroutine. It must have subscribed before
+			// the handler is set, and have noted the handler before a peer asks.
+			synctest.Wait()
 			w.at[zhejiang].neverRespondTo(wire.Protocol{ID: served})
+			synctest.Wait()
 			w.linkAll()
 			w.at[shanghai].start()
 			advanceClock(time.Second)
