@@ -133,7 +133,9 @@ func (n *Node) PublishSettings() error {
 		nodes[i].Name+" to accept the province settings",
 		Timeout,
 		func(ctx context.Context) error {
-			_, err := client.RetryWhileBusy(ctx, func() (any, error) { return nodes[i].Client.PublishSettings(ctx, raw) })
+			_, err := client.RetryWhileBusy(ctx, func() (any, error) {
+				return nodes[i].Client.PublishSettings(ctx, raw)
+			})
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
 				return Permanent(err)
 			}
