@@ -269,3 +269,52 @@ func TestCopiesAreEvictedFirst(t *testing.T) {
 		assertGap(t, c.node("c").mustFind(subjectB), zhejiang, yesterday, gapLost)
 	})
 }
+
+// Nodes a and b are cut off, and the new node d hears only from c. Then all three are removed. Node d
+// has never learned how far back a and b had records, so it must not claim to account for the past.
+func TestLossOfMembersThatWereNeverHeardFrom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lists := new(switchableRegistry)
+		c := startNodesABC(t, shanghai, noDeliverer, func(c *Config) { c.Registry = lists })
+		lists.admitProvinces() // only now, or the empty cluster would count as restored
+		recordedAt := currentTime() - 9*oneDay
+		c.node("a").mustReceive(newRecordFrom(zhejiang, subjectA, recordID(1), recordedAt))
+		advanceClock(time.Hour)
+
+		c.withLock(func() { c.onCall = refuseCallsForCopies }) // they would relay the summaries
+		c.isolate("a")
+		c.isolate("b")
+		c.join("d")
+		advanceClock(time.Minute)
+		judgedAt := currentTime()
+		c.node("a").RecordVerdict(newVerdictOnLicenceOf(shanghai, subjectA, verdict.Valid), noRequester)
+		advanceClock(time.Minute)
+		for _, id := range []string{"c", "a", "b"} {
+			trusttest.Must(0, c.removeMemberVia(id, "d", loseRecords))
+		}
+
+		advanceClock(time.Minute)
+		got := c.node("d").mustFind(subjectA)
+		assertGap(t, got, zhejiang, recordedAt, gapLost)
+		assertGap(t, got, shanghai, judgedAt, gapLost)
+		assertNoGap(t, got, shanghai, currentTime())
+	})
+}
+
+// The new node d cannot account for the past while it has never heard from a. Once a is removed, the
+// other members account for its records, and d takes their word.
+func TestNewMemberAccountsForThePastAfterRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lists := new(switchableRegistry)
+		c := startNodesABC(t, shanghai, noDeliverer, func(c *Config) { c.Registry = lists })
+		lists.admitProvinces() // only now, or the empty cluster would count as restored
+		advanceClock(time.Hour)
+
+		c.withLock(func() { c.onCall = refuseCallsForCopies }) // they would relay the summaries
+		c.killAndWipeDisk("a")
+		c.join("d")
+		advanceClock(time.Minute)
+		trusttest.Must(0, c.removeMemberVia("a", "d", loseRecords))
+		assertNoGap(t, c.node("d").mustFind(subjectA), zhejiang, currentTime()-oneDay)
+	})
+}

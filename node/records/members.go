@@ -158,16 +158,42 @@ func (m *Manager) currentSummary() storeSummary {
 	return m.localSummary
 }
 
-// observeSummary saves a member's summary, unless a newer one from the same process is already
-// saved. A new RunID means that the member has restarted, and its store may have been lost in the
-// meantime. If StoreID differs, the disk was replaced. If the process resumed from a lower Seq than
-// we have seen, the disk was restored from an older copy. The store keeps its ID in that case,
-// so nobody adopts its copies, and the whole period of the previous summary becomes a gap.
+// observeSummary takes a summary that a member has just sent.
 func (m *Manager) observeSummary(s storeSummary) {
 	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
 		return
 	}
 
+	m.saveMemberSummary(s)
+	m.updateAccountedSince(s.AccountedSince)
+}
+
+// updateAccountedSince extends this node's account of the past to the time that a member has reported.
+// A node could not report the loss of a member whose summary it lacks. Until it has them all, it
+// therefore takes nobody's word, and a new store accounts for nothing before the present.
+func (m *Manager) updateAccountedSince(reported trust.Time) {
+	otherIDs := m.cfg.Members.OtherMembers()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	lacksSummary := slices.ContainsFunc(otherIDs, func(id string) bool { return m.memberSummaries[id].Seq == 0 })
+	if m.awaitsSummaries {
+		m.accountedSince = m.now()
+		m.awaitsSummaries = lacksSummary
+	}
+
+	if !lacksSummary && reported < m.accountedSince {
+		m.accountedSince = reported
+		m.summaryDirty = true
+	}
+}
+
+// saveMemberSummary saves a member's summary, unless a newer one from the same process is already
+// saved. A new RunID means that the member has restarted, and its store may have been lost in the
+// meantime. If StoreID differs, the disk was replaced. If the process resumed from a lower Seq than
+// we have seen, the disk was restored from an older copy. The store keeps its ID in that case,
+// so nobody adopts its copies, and the whole period of the previous summary becomes a gap.
+func (m *Manager) saveMemberSummary(s storeSummary) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -183,10 +209,9 @@ func (m *Manager) observeSummary(s storeSummary) {
 		m.addGapsOfLostStore(lostStore{Summary: prev, LostAt: m.now()}, coverage{})
 	}
 
-	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID || s.AccountedSince < m.accountedSince ||
+	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID ||
 		s.earliestRecordTime(m.cfg.LocalProvince) < prev.earliestRecordTime(m.cfg.LocalProvince)
 	m.memberSummaries[s.NodeID] = s
-	m.accountedSince = min(m.accountedSince, s.AccountedSince)
 }
 
 // summariesToRelay returns the summaries of the other members.
@@ -281,6 +306,7 @@ func (m *Manager) exchangeWithMembers(
 	ctx context.Context,
 	q *wire.UsageQuery,
 ) (responses map[string]exchangeResponse, missingIDs []string) {
+	m.updateAccountedSince(endOfTime) // in case no member responds
 	request := exchangeRequest{Summary: m.currentSummary(), Query: q}
 	ids := m.otherNodeIDs()
 	replies := make([]exchangeResponse, len(ids))

@@ -148,6 +148,7 @@ type Manager struct {
 	memberSummaries map[string]storeSummary
 	lostStores      []lostStore // their gaps are not settled yet
 	accountedSince  trust.Time  // for the next summary
+	awaitsSummaries bool        // the store is new, and has not yet had the summaries of all members
 	gapCounts       map[gapCountKey]int
 	expiredUntil    map[row.Kind]trust.Time // the last second of the expired period
 	dbWriteHistory  dbWriteHistory          // replaced by runMaintenance, which reads it without mu
@@ -215,8 +216,8 @@ func (m *Manager) open(cfg Config) {
 // identity. It also accounts for two kinds of loss.
 //
 // A new store in a cluster that has run before may replace one that was lost, so it claims nothing
-// about the time before now (storeSummary.AccountedSince). The claim is extended when a member
-// reports an earlier time.
+// about the time before now (storeSummary.AccountedSince). See updateAccountedSince for how that
+// claim changes.
 //
 // A store that was not closed cleanly has lost the records that were still queued in memory. Nobody
 // knows whose they were, so every province gets a gap from the last saved summary until now.
@@ -240,6 +241,7 @@ func (m *Manager) loadState() {
 		// The cluster may have given verdicts before.
 		if m.cfg.JoinedExistingCluster || m.cfg.Registry.View().National != nil {
 			m.localSummary.AccountedSince = m.now()
+			m.awaitsSummaries = true
 		}
 	} else if !m.store.WasClosedCleanly() {
 		for _, home := range m.homeProvinces() {
