@@ -3,6 +3,7 @@
 package benchmarks
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -42,6 +43,18 @@ func (p *agedProvince) backUpAndRestore(b *testing.B, m *ageMeters) {
 	startNode(b, p.node)
 	pollGently(b, p.node, "to be ready", p.node.CheckReady)
 	assertVerdict(b, p.node, lastCode, expectRevoked)
+	pollGently(b, p.node, "to accept the acknowledgement of the loss", p.acknowledgeLoss)
+}
+
+// acknowledgeLoss lets the licences of authorities without an interval pass again after a restore.
+func (p *agedProvince) acknowledgeLoss(ctx context.Context) error {
+	report, err := p.node.Client.LossReport(ctx, p.operatorToken)
+	if err != nil {
+		return err
+	}
+
+	_, err = p.node.Client.AcknowledgeLoss(ctx, p.operatorToken, report.Finished)
+	return err
 }
 
 // runCommand runs hutong as the operator, and records its times.

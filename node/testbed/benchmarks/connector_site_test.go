@@ -238,16 +238,21 @@ func runToEnd(b *testing.B, cmd *exec.Cmd) (result finishedCommand) {
 	}
 }
 
-// syncOnce lets the connector compare the whole table once. Afterwards, the log must have exactly one
-// event for each row that is not valid, and the licence in the first row must be revoked.
+// syncOnce lets the connector compare the whole table once. Afterwards, the log must have exactly the
+// expected events, and the licence in the first row must be revoked.
 func (s *connectorSite) syncOnce(b *testing.B) finishedCommand {
 	result := runToEnd(b, s.newSyncCommand(b.Context(), "--once"))
-	if err := s.checkEventCount(b.Context(), s.adverseRowCount+s.changedRowCount); err != nil {
+	if err := s.checkEventCount(b.Context(), s.expectedEventCount()); err != nil {
 		b.Fatal(err)
 	}
 
 	waitForVerdict(b, s.homeNode, s.issueCode(0), expectRevoked)
 	return result
+}
+
+// expectedEventCount counts one event for each row, which lists a valid one, and one for each change.
+func (s *connectorSite) expectedEventCount() int {
+	return s.adverseRowCount + validRowCount + s.changedRowCount
 }
 
 func (s *connectorSite) checkEventCount(ctx context.Context, want int) error {

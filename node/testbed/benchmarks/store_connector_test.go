@@ -166,7 +166,7 @@ func (s *connectorSite) measureIdleService(b *testing.B, pid int, period time.Du
 	b.ReportMetric(float64(memoryOf(pid).peak), "peak-B")
 	b.ReportMetric(0, "ns/op")
 
-	if err := s.checkEventCount(b.Context(), s.adverseRowCount+s.changedRowCount); err != nil {
+	if err := s.checkEventCount(b.Context(), s.expectedEventCount()); err != nil {
 		b.Fatal(err)
 	}
 }
