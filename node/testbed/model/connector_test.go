@@ -81,7 +81,7 @@ func (w *world) synchronize() bool {
 	}
 
 	// Without an interval, the connector sends only what is adverse.
-	if !a.hasInterval && w.chance("sets an interval for its connector", 70) {
+	if a.covered && !a.hasInterval && w.chance("sets an interval for its connector", 70) {
 		w.toggleInterval(a)
 		defer w.toggleInterval(a)
 	}

@@ -377,6 +377,12 @@ var shrunkHistories = map[string]string{
 		require-heartbeats
 		sync`,
 
+	"without an interval, a linked file still gets its licence's date": `
+		affirm licence-pdf permanent
+		drop-interval
+		row licence valid until-1h
+		wait 2h`,
+
 	"an unreadable row does not end the mark unlisted": `
 		list licence permanent unlisted
 		row licence valid unreadable

@@ -103,7 +103,10 @@ func (w *World) IsMarkedUnlisted(name string) bool {
 // CheckWithoutInterval returns an error unless a connector may append f for c although its authority has no
 // heartbeat interval. Nothing would show that the connector has stopped, so f must make nothing valid. Call
 // it before f is stated.
-func (w *World) CheckWithoutInterval(c Credential, f Fact, now int64) error {
+//
+// A file that is linked to c passes without a listing. It must not outlive the licence's date, so the
+// connector sends that date although it lists the licence.
+func (w *World) CheckWithoutInterval(c Credential, hasLinkedFile bool, f Fact, now int64) error {
 	if f.Status != "valid" {
 		return nil
 	}
@@ -115,7 +118,7 @@ func (w *World) CheckWithoutInterval(c Credential, f Fact, now int64) error {
 		return errors.New("it reinstates a licence without a heartbeat interval")
 	case f.Kind == Affirmation && w.LastAffirmation(f.Subject) == nil:
 		return errors.New("it affirms a file without a heartbeat interval")
-	case f.Kind == Event && len(events) == 0 && w.HasPositiveCoverage(c.Authority, now):
+	case f.Kind == Event && len(events) == 0 && !hasLinkedFile && w.HasPositiveCoverage(c.Authority, now):
 		return errors.New("it lists a licence without a heartbeat interval")
 	case f.Expires == 0 || !Outlasts(loggedExpiry, f.Expires):
 		return errors.New("it does not bring the expiry date forward, and there is no heartbeat interval")
