@@ -300,6 +300,12 @@ func (w *world) waitForModelAnswers(l *licence) {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
 
+			// until a loss is acknowledged, the province's own nodes may doubt authorities without an interval
+			isJudgedAtHome := h.endpoint.source == homeState || slices.Contains(l.home().nodes, h.node)
+			if l.home().loss != nil && isJudgedAtHome && !l.authority().hasInterval {
+				want |= model.Unknown
+			}
+
 			// its events no longer bind the store
 			refused := h.endpoint.source == homeState && !w.nationalEntry(l.home()).MayGrantType(l.authority().ownType)
 			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
