@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/transport"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 var errSuperseded = errors.New("superseded by a newer head")

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # .ci/run needs root and Debian's packages
+      image: golang:1.27-bookworm # .ci/run needs root and Debian's packages
       options: --privileged --init --shm-size 1g # for network namespaces, traffic captures and Chromium
     env:
       GOTOOLCHAIN: auto # the image forbids downloading the toolchains that some tools need

@@ -1,7 +1,7 @@
 # Sourced by build.sh and vulnerabilities.sh, so that both describe the same build.
 
 # Override every setting of the machine that changes the output. An empty value would fall back to `go env -w`.
-export GOTOOLCHAIN=go1.27.3 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=auto CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
+export GOTOOLCHAIN=go1.27.5 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=auto CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
 export LC_ALL=C TZ=UTC
 unset GOROOT GOOS GOARCH
 [ -z "$(go env GOEXPERIMENT)" ] || { echo "${0##*/}: GOEXPERIMENT must not be set" >&2; exit 1; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a deb and an rpm package of the HEAD commit for this machine's architecture (docs/pilot.md).
-# Requires git, and Go 1.26.4 or later with access to a module proxy. Unlike build.sh, it uses the
+# Requires git, and Go 1.27.4 or later with access to a module proxy. Unlike build.sh, it uses the
 # installed Go, and signs nothing. The packages contain the JDBC reader only if a JDK, version 9 or
 # later, is installed.
 #

@@ -10,7 +10,7 @@ set -euo pipefail
 [[ $# -eq 0 || $* == --record ]] || { echo "usage: vulnerabilities.sh [--record]" >&2; exit 2; }
 cd "$(dirname "$0")/../.."
 . deploy/release/environment.sh
-scanner=golang.org/x/vuln/cmd/govulncheck@v1.10.0
+scanner=golang.org/x/vuln/cmd/govulncheck@v1.11.0
 recorded=deploy/release/vulnerabilities.txt
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 // A Registry accepts what a Follower fetches. The methods without a comment are documented in
