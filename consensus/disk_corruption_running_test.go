@@ -66,13 +66,12 @@ func TestCorruptionUnderARunningNode(t *testing.T) {
 		}
 
 		c.waitFor("the process to exit", func() bool { return faults.exitCode(m.id) != 0 })
-		var stopErr *StopError
 		err := m.replica.Supervisor().Failure()
 		if got := faults.exitCode(m.id); got != ExitCorruptState {
 			t.Errorf("exit code = %v, want %v", got, ExitCorruptState)
 		}
 
-		if !errors.As(err, &stopErr) {
+		if _, ok := errors.AsType[*StopError](err); !ok {
 			t.Fatalf("Failure() = %v, want a StopError", err)
 		}
 

@@ -95,14 +95,13 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 		t.Error("AcceptUpdate() succeeded without a sync")
 	}
 
-	var stopErr *replica.StopError
 	code := <-exits
 	err := r.Run(t.Context())
 	if code != replica.ExitStorage {
 		t.Errorf("exit code = %v, want %v", code, replica.ExitStorage)
 	}
 
-	if !errors.As(err, &stopErr) {
+	if _, ok := errors.AsType[*replica.StopError](err); !ok {
 		t.Errorf("Run() = %v, want a StopError", err)
 	}
 

@@ -34,7 +34,7 @@ var journeyPages = []string{assessmentPage, firstDayPage, installPage, routinePa
 func TestPages(t *testing.T) {
 	t.Parallel()
 	files := trusttest.Must(filepath.Glob("testdata/pages/*.txt"))
-	for _, dir := range strings.Fields("verify issue operate coordinate integrate secure reference") {
+	for dir := range strings.FieldsSeq("verify issue operate coordinate integrate secure reference") {
 		files = append(files, trusttest.Must(filepath.Glob("../../docs/"+dir+"/*.md"))...)
 	}
 

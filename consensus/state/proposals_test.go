@@ -80,7 +80,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 // its old name, or it would be dropped from stored proposals.
 func TestProposedEventsKeepTheirEncoding(t *testing.T) {
 	raw := encode(statuslog.Event{Successor: &statuslog.Link{}, Corrects: &statuslog.EventRef{}})
-	for _, name := range strings.Fields("Kind Subject Status Reason SourceCode Effective Expires Successor Corrects province subject position index") {
+	for name := range strings.FieldsSeq("Kind Subject Status Reason SourceCode Effective Expires Successor Corrects province subject position index") {
 		if !bytes.Contains(raw, encode(name)) {
 			t.Errorf("encode(event) = %q, want the field %s", raw, name)
 		}

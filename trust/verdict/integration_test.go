@@ -62,7 +62,7 @@ func TestNeverValidPDF(t *testing.T) {
 
 			from, to := pdftest.ContentsRange(f.Data)
 			file := bytes.Clone(f.Data)
-			for at := 0; at < len(file); at++ {
+			for at := range file {
 				file[at] ^= 1 << (at % 8)
 				signed := at < from || at >= to
 				v := ifRevoked.judgeFile(file)

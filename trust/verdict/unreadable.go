@@ -40,8 +40,7 @@ func readErrorFinding(err error) (finding Finding, detail string) {
 		return TooCostly, err.Error()
 	}
 
-	var qrErr *qrcode.Error
-	if errors.As(err, &qrErr) {
+	if qrErr, ok := errors.AsType[*qrcode.Error](err); ok {
 		finding := Finding(qrErr.Stage)
 		if reasonsByFinding[finding].Step != StepStructure {
 			finding = Malformed

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,8 +88,8 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 		}
 	}
 
-	for i := len(keys) - 1; i >= 0; i-- {
-		commitEntry(t, s, uint64(len(keys)-i), keys[i])
+	for i, key := range slices.Backward(keys) {
+		commitEntry(t, s, uint64(len(keys)-i), key)
 		if i%7 == 0 { // several tables on disk, so that filters are read
 			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)

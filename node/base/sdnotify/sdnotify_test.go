@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -263,9 +264,7 @@ func TestOnlyReadyIsSentWithoutAWatchdog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			systemd := newFakeSystemd(t)
-			for k, v := range env {
-				systemd.env[k] = v
-			}
+			maps.Copy(systemd.env, env)
 
 			systemd.connectAndAssertStarting().NotifyServing(t.Context(), alwaysHealthy) // returns by itself
 			systemd.assertNextMessage("READY=1\nSTATUS=serving\nWATCHDOG=1")

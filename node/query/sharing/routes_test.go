@@ -142,7 +142,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good): "",
 		picture: "text/plain image/png application/ofd application/octet-stream",
 	} {
-		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
+		for kind := range strings.FieldsSeq("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
 			var v verdict.Verdict
 			answer := server.Send(apitest.Request{
 				Method:      http.MethodPost,

@@ -101,9 +101,9 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 			}
 
 			named = append(named, x)
-			for i := range x.NumField() {
-				if x.Field(i).IsExported() && x.Field(i).Tag.Get("json") != "-" {
-					walk(x.Field(i).Type)
+			for field := range x.Fields() {
+				if field.IsExported() && field.Tag.Get("json") != "-" {
+					walk(field.Type)
 				}
 			}
 		}

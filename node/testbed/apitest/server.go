@@ -3,6 +3,7 @@ package apitest
 import (
 	"bytes"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -185,9 +186,7 @@ func (s *TestServer) Send(r Request) *httptest.ResponseRecorder {
 		request.Header.Set("Authorization", "Bearer "+r.Token)
 	}
 
-	for name, values := range r.Header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, r.Header)
 
 	recorder := httptest.NewRecorder()
 	s.ServeHTTP(recorder, request)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
 	"time"
@@ -191,9 +192,7 @@ func (d *draft) json(reason string) object {
 		"effective": trust.Time(d.fact.EffectiveAt),
 		"reason":    reason,
 	}
-	for name, value := range d.name {
-		e[name] = value
-	}
+	maps.Copy(e, d.name)
 
 	if d.fact.Kind == model.Affirmation {
 		e["expires"] = statuslog.NoExpiry

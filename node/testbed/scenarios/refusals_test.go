@@ -40,8 +40,7 @@ func assertRefusedWithoutEffect(t *testing.T, ctx context.Context, p *twoProvinc
 	before := [2]api.NodeState{stableState(t, ctx, p.homeNode), stableState(t, ctx, p.otherNode)}
 	for _, test := range table {
 		err := test.send()
-		var got *client.ProblemError
-		if !errors.As(err, &got) {
+		if got, ok := errors.AsType[*client.ProblemError](err); !ok {
 			t.Errorf("%s: error = %v, want the problem %d %s", test.name, err, test.status, test.code)
 		} else if got.Status != test.status || got.Code != test.code {
 			t.Errorf("%s: problem = %d %s (%v), want %d %s",

@@ -178,7 +178,7 @@ func parseEntryName(name string) (cleanPath string, isDir bool, err error) {
 		return "", false, malformedError("a path has more than %d levels", maxPathDepth)
 	}
 
-	for _, part := range strings.Split(trimmed, "/") {
+	for part := range strings.SplitSeq(trimmed, "/") {
 		if part == "" || part == "." || part == ".." {
 			return "", false, malformedError("the path %q has a segment that is empty, . or ..", name)
 		}

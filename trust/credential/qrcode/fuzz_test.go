@@ -34,8 +34,7 @@ func FuzzDecode(f *testing.F) {
 
 		c, err := Decode("HT1:" + string(appendBase45Encoded(nil, appendZlibStored(nil, cose))))
 		if err != nil {
-			var refusal *Error
-			if !errors.As(err, &refusal) {
+			if _, ok := errors.AsType[*Error](err); !ok {
 				t.Fatalf("Decode returned %T, want an *Error", err)
 			}
 

@@ -18,8 +18,7 @@ const smallBombMiB = 5
 // assertRejectedAt fails unless err is a refusal at the stage.
 func assertRejectedAt(t *testing.T, what string, err error, want Stage) {
 	t.Helper()
-	var refusal *Error
-	if !errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*Error](err); !ok {
 		t.Errorf("%s = %v, want a refusal at %s", what, err, want)
 	} else if refusal.Stage != want {
 		t.Errorf("%s is rejected at %s (%s), want %s", what, refusal.Stage, refusal.Detail, want)

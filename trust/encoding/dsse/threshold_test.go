@@ -257,7 +257,6 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 		{"zero key", []*sm2sig.PublicKey{new(sm2sig.PublicKey), a.Public()}, 1, "listed key 0 is not set"},
 	} {
 		signers, err := e.Verify(exampleType, c.keys, c.threshold)
-		var thresholdErr *dsse.ThresholdError
 		if err == nil {
 			t.Errorf("%s: Verify() succeeded, want an error", c.name)
 			continue
@@ -267,7 +266,7 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 			t.Errorf("%s: signers = %v, want nil", c.name, signers)
 		}
 
-		if errors.As(err, &thresholdErr) {
+		if _, ok := errors.AsType[*dsse.ThresholdError](err); ok {
 			t.Errorf("%s: Verify() = %v, want an error other than ThresholdError", c.name, err)
 		}
 

@@ -61,8 +61,7 @@ func PublicKeys(keys []Key) []*sm2sig.PublicKey {
 // inconsistent.
 func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, keysLabel string) error {
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
-	var thresholdErr *dsse.ThresholdError
-	if errors.As(err, &thresholdErr) {
+	if thresholdErr, ok := errors.AsType[*dsse.ThresholdError](err); ok {
 		return trust.Refuse(trust.ThresholdMissed, "valid signatures: %d from %s, but the threshold is %d",
 			thresholdErr.Got, keysLabel, thresholdErr.Want)
 	}

@@ -178,8 +178,7 @@ func (d *Document) Signers() ([]trust.KeyID, error) {
 // keys and threshold are inconsistent.
 func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
 	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
-	var thresholdErr *dsse.ThresholdError
-	if errors.As(err, &thresholdErr) {
+	if thresholdErr, ok := errors.AsType[*dsse.ThresholdError](err); ok {
 		return thresholdErr.Signers, nil
 	}
 

@@ -11,8 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func untilPosition(n uint64) *uint64 { return &n }
-
 // newListWithStatusKeys has an authority that signs by itself (A, two anchors), one that the
 // operator signs for (B), and one that first had the operator sign and then got a key (C).
 func newListWithStatusKeys(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
@@ -24,7 +22,7 @@ func newListWithStatusKeys(own, renewed, operator, late *sm2sig.PublicKey) *list
 				Authority:    "A",
 				Status:       list.Withdrawn,
 				StatusSigner: list.SignerSelf,
-				StatusKeys:   []list.StatusKey{{Key: own, From: 0, Until: untilPosition(100)}},
+				StatusKeys:   []list.StatusKey{{Key: own, From: 0, Until: new(uint64(100))}},
 			},
 			{
 				ID:           "a2",
@@ -32,7 +30,7 @@ func newListWithStatusKeys(own, renewed, operator, late *sm2sig.PublicKey) *list
 				Status:       list.Granted,
 				StatusSigner: list.SignerSelf,
 				StatusKeys: []list.StatusKey{
-					{Key: renewed, From: 90, Until: untilPosition(95)}, {Key: renewed, From: 100}},
+					{Key: renewed, From: 90, Until: new(uint64(95))}, {Key: renewed, From: 100}},
 			},
 			{ID: "b", Authority: "B", Status: list.Granted, StatusSigner: list.SignerOperator},
 			{ID: "c1", Authority: "C", Status: list.Granted, StatusSigner: list.SignerOperator},
@@ -215,7 +213,7 @@ func TestClosingASpanUndoesAnAttackersBatch(t *testing.T) {
 		t.Errorf("with the span open: %s, want %s", got, want)
 	}
 
-	l.Anchors[0].StatusKeys[0].Until = untilPosition(4)
+	l.Anchors[0].StatusKeys[0].Until = new(uint64(4))
 	if got, want := ignoreReasons(), `["" "outside-span" ""]`; got != want {
 		t.Errorf("with the span closed at 4: %s, want %s", got, want)
 	}
@@ -226,7 +224,7 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	key := newKey(t).Public()
 	l := &list.List{
 		Province: "310000",
-		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: untilPosition(10)}}}},
+		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: new(uint64(10))}}}},
 	}
 	last := map[string]uint64{"A": 3}
 	c := ResumeCounter(l.Signers(), last)

@@ -115,7 +115,7 @@ func TestStatusWords(t *testing.T) {
 }
 
 func TestKindWords(t *testing.T) {
-	for k := Kind(0); k < 10; k++ {
+	for k := range Kind(10) {
 		if k.IsKnown() != (k >= 1 && k <= 8) {
 			t.Errorf("Kind(%d).IsKnown() = %v", k, k.IsKnown())
 		}

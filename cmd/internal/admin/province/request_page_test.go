@@ -19,8 +19,8 @@ func TestRequestPage(t *testing.T) {
 
 	want := []string{authority.RequestType, province.RequestType}
 	for _, form := range []reflect.Type{reflect.TypeFor[authority.Request](), reflect.TypeFor[province.Request]()} {
-		for i := range form.NumField() {
-			name, _, _ := strings.Cut(form.Field(i).Tag.Get("json"), ",")
+		for field := range form.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			want = append(want, name)
 		}
 	}

@@ -126,7 +126,7 @@ func TestEachFailureIsPrintedOnce(t *testing.T) {
 		authorities = append(authorities, slices.Repeat([]connector.AuthorityOutcome{failure}, count)...)
 	}
 
-	for _, name := range strings.Fields("a b c d e f") {
+	for name := range strings.FieldsSeq("a b c d e f") {
 		addFailures(name, "no interval for "+name, 1)
 	}
 

@@ -32,7 +32,7 @@ var (
 func TestChinesePages(t *testing.T) {
 	t.Chdir(repository)
 	pages, _ := filepath.Glob("docs/*.md")
-	for _, dir := range strings.Fields("verify issue operate coordinate integrate secure reference") {
+	for dir := range strings.FieldsSeq("verify issue operate coordinate integrate secure reference") {
 		more, _ := filepath.Glob("docs/" + dir + "/*.md")
 		pages = append(pages, more...)
 	}

@@ -87,8 +87,7 @@ func ReadRequest(
 	}
 
 	_, err = envelope.Verify(payloadType, requiredKeys, len(requiredKeys))
-	var thresholdErr *dsse.ThresholdError
-	if errors.As(err, &thresholdErr) {
+	if thresholdErr, ok := errors.AsType[*dsse.ThresholdError](err); ok {
 		return trust.Digest{}, trust.Refuse(trust.BadSignature,
 			"request: only %d of its %d keys signed this content; the request was changed after signing, so ask for it again",
 			thresholdErr.Got, thresholdErr.Want)
