@@ -67,12 +67,8 @@ func (l *connLimiter) addrLimits(peerCount int) (maxOpen, maxPending int, rate R
 		return 16 + 8*peerCount, 16 + 4*peerCount, Rate{8 + float64(peerCount), float64(32 + 8*peerCount)}
 	}
 
-	return 16 + 2*l.peerCount, maxTotalPending(
-			l.peerCount,
-		) / 4, Rate{
-			8 + float64(l.peerCount)/4,
-			float64(32 + 2*l.peerCount),
-		}
+	rate = Rate{8 + float64(l.peerCount)/4, float64(32 + 2*l.peerCount)}
+	return 16 + 2*l.peerCount, maxTotalPending(l.peerCount) / 4, rate
 }
 
 // acquire counts a connection from addr, or returns nil if the connection would exceed a limit.

@@ -171,12 +171,8 @@ func (s *Service) syncWithHome(ctx context.Context, r *record) query.Outcome {
 
 func (s *Service) sendFiling(ctx context.Context, r *record) (zero progress, _ query.Answer) {
 	if r.Home == s.cfg.LocalProvince {
-		return progress{
-				Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}},
-			}, s.checkCredentialExists(
-				ctx,
-				r,
-			)
+		filed := progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}
+		return filed, s.checkCredentialExists(ctx, r)
 	}
 
 	body, err := strictjson.Marshal(r.Filing)

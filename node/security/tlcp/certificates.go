@@ -195,14 +195,8 @@ func parsePeer(rawCerts [][]byte, allowSignCertOnly bool) (*Peer, error) {
 		certificates[1], certificates[last] = certificates[last], certificates[1]
 	}
 
-	return &Peer{
-			SignCert:    certificates[0],
-			EncryptCert: certificates[1],
-			Chain:       certificates[2:],
-		}, checkCertificatePair(
-			certificates[0],
-			certificates[1],
-		)
+	peer := &Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}
+	return peer, checkCertificatePair(peer.SignCert, peer.EncryptCert)
 }
 
 // verifyPeer parses and checks the certificates of a Certificate message.

@@ -185,9 +185,10 @@ var errUnknownField = errors.New("unknown field")
 // An UnknownFieldError reports a member for which the target has no field. It is wrapped in the
 // returned error.
 type UnknownFieldError struct {
-	error
 	Name string // of the member, without its path
 }
+
+func (*UnknownFieldError) Error() string { return errUnknownField.Error() }
 
 func (s *scanner) decodeStruct(info *typeInfo, v reflect.Value) error {
 	seen := make([]bool, len(info.fields))
@@ -197,7 +198,7 @@ func (s *scanner) decodeStruct(info *typeInfo, v reflect.Value) error {
 		case !isKnown && s.isResponse:
 			return s.skipValue()
 		case !isKnown:
-			return s.errorf("%w", &UnknownFieldError{errUnknownField, string(name)})
+			return s.errorf("%w", &UnknownFieldError{Name: string(name)})
 		case seen[i]:
 			return s.errorf("duplicate field")
 		}

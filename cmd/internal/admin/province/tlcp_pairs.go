@@ -108,13 +108,8 @@ func WritePairRequest(
 	}
 
 	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
-	return path, tlcpcert.Request{
-			SignKey:    signKey.Public(),
-			EncryptKey: encryptKey.Public(),
-		}, keydir.WriteFile(
-			path,
-			text,
-		)
+	keys := tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()}
+	return path, keys, keydir.WriteFile(path, text)
 }
 
 // openPrivateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
