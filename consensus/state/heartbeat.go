@@ -233,7 +233,7 @@ func (h *RecordHeartbeat) advanceSource(r store.Reader, source *registry.Heartbe
 	// missing from the log. A person's proposal is ignored, because otherwise a single officer
 	// could make the authority's heartbeat overdue.
 	for _, proposal := range proposals {
-		if proposal.Proposer.IsMachine && proposal.isOpen(h.Now) {
+		if proposal.Proposer.IsMachine && proposal.IsOpen(h.Now) {
 			if source.FirstAt.IsZero() {
 				return nil // the first load is not complete
 			}

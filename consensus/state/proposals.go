@@ -90,7 +90,8 @@ func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
 	return p.Status
 }
 
-func (p *Proposal) isOpen(now trust.Time) bool {
+// IsOpen reports whether the proposal can still be recorded at a time.
+func (p *Proposal) IsOpen(now trust.Time) bool {
 	status := p.StatusAt(now)
 	return status == ProposalPending || status == ProposalApproved
 }
@@ -165,12 +166,12 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 	existingIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return p.ID == proposal.ID })
 	isNew := existingIndex < 0
 	if !isNew &&
-		(proposals[existingIndex].isOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
+		(proposals[existingIndex].IsOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
 		return nil // a repeated request
 	}
 
 	conflicts := func(p Proposal) bool {
-		return p.isOpen(cmd.Now) && p.EventCount == 1 && p.FirstEvent.Subject == proposal.FirstEvent.Subject
+		return p.IsOpen(cmd.Now) && p.EventCount == 1 && p.FirstEvent.Subject == proposal.FirstEvent.Subject
 	}
 	if proposal.EventCount == 1 && slices.ContainsFunc(proposals, conflicts) {
 		return trust.Refuse(Conflict, "another proposal for this credential is already open")
@@ -178,7 +179,7 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 
 	authorityDigest := sm3.Sum([]byte(cmd.Authority))
 	if isNew && len(proposals) >= MaxProposals { // a reopened proposal keeps its place
-		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
+		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.IsOpen(cmd.Now) })
 		if evictIndex < 0 {
 			return trust.Refuse(trust.TooLarge, "too many open proposals (%d); approve or reject some first",
 				len(proposals))

@@ -134,7 +134,7 @@ type Proposal struct {
 	Decided  trust.Time `json:"decided,omitzero"`
 	// the number of events in the proposal
 	Count uint32 `json:"count"`
-	// the proposed events; only the first is included when proposals are listed, and once the
+	// the proposed events; only the first is included when all proposals are listed, and once the
 	// proposal is recorded, rejected or outdated
 	Events []Event `json:"events"`
 	// the position in the status log, once the proposal is recorded

@@ -2,6 +2,9 @@ package issuing_test
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -143,6 +146,63 @@ func TestDrafts(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The page sends the drafts of a folder as one batch, in the order of the files' names. Whatever that
+// order is, only the highest version of a licence ends up valid.
+func TestDraftsOfVersionsInAnyOrder(t *testing.T) {
+	w := newIsolatedWorld(t)
+	w.publishSubjectKeys(w.key1)
+	server := w.newServerWithKeys(w.key1)
+	handler := server.IssuingHandler
+	d := draftFixture{authority: w.OperatedIssuer.Code}
+
+	withLog := func(f func()) {
+		log := trusttest.Must(handler.Registry.OpenLocalLog(t.Context(), "", 0, handler.Now()))
+		defer log.Close()
+
+		d.states = issuing.NewAuthorityLog(handler, log, d.authority)
+		f()
+	}
+
+	for i, versions := range [][]int{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+		serial := strconv.Itoa(i + 1)
+		batch := api.Events{Authority: d.authority}
+		withLog(func() {
+			affirmation := statement.Affirmation{ExpiresAt: statuslog.NoExpiry, InBulk: true}
+			for _, version := range versions {
+				licence := d.newLicence(serial, version)
+				var draft api.StatusDraft
+				presented := issuing.PresentLicence(licence, d.subjectOf(t, licence))
+				if err := issuing.DraftListing(d.states, presented, affirmation, &draft); err != nil {
+					t.Fatalf("versions %v: draftListing(version %d) = %v", versions, version, err)
+				}
+
+				for _, e := range draft.Events {
+					if !slices.ContainsFunc(batch.Events, func(old api.Event) bool { return reflect.DeepEqual(old, e) }) {
+						batch.Events = append(batch.Events, e)
+					}
+				}
+			}
+		})
+
+		request := w.eventRequest("", "")
+		request.Body = string(trusttest.Must(strictjson.Marshal(batch)))
+		apitest.ReadJSON(t, server.Send(request), new(api.Receipt))
+
+		withLog(func() {
+			for version, want := range map[int]statuslog.Status{
+				1: statuslog.StatusSuperseded,
+				2: statuslog.StatusSuperseded,
+				3: statuslog.StatusValid,
+			} {
+				got := trusttest.Must(d.states.State(d.subjectOf(t, d.newLicence(serial, version)))).Status
+				if got != want {
+					t.Errorf("versions %v: status of version %d = %s, want %s", versions, version, got, want)
+				}
+			}
+		})
+	}
 }
 
 func (d draftFixture) newLicence(serial string, version int) *credential.Credential {

@@ -2,10 +2,12 @@ package issuing
 
 import (
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/session"
@@ -85,6 +87,11 @@ func (h *Handler) handlePropose(c *route.Call) error {
 }
 
 func (h *Handler) handleListProposals(c *route.Call) error {
+	subjects, err := parseSubjectsParam(c.R.URL.Query())
+	if err != nil {
+		return err
+	}
+
 	tx, err := h.Registry.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return err
@@ -98,10 +105,52 @@ func (h *Handler) handleListProposals(c *route.Call) error {
 
 	resp := []api.Proposal{}
 	for _, p := range slices.Backward(proposals) {
-		resp = append(resp, h.toAPIProposal(c, &p, nil))
+		events := []statuslog.Event{p.FirstEvent}
+		if subjects != nil {
+			if events, err = h.waitingEventsAbout(tx.StoreReader(), c.Principal.Authority, &p, subjects); err != nil {
+				return err
+			}
+		}
+
+		if len(events) > 0 {
+			resp = append(resp, h.toAPIProposal(c, &p, events))
+		}
 	}
 
 	return c.WritePrivateJSON(resp)
+}
+
+// parseSubjectsParam returns nil if the parameter is absent.
+func parseSubjectsParam(query url.Values) (subjects []trust.Subject, _ error) {
+	if !query.Has("subjects") {
+		return nil, nil
+	}
+
+	for text := range strings.SplitSeq(query.Get("subjects"), ",") {
+		var subject trust.Subject
+		if err := subject.UnmarshalText([]byte(text)); err != nil {
+			return nil, route.Malformed("subjects", err)
+		}
+
+		subjects = append(subjects, subject)
+	}
+
+	return subjects, nil
+}
+
+// waitingEventsAbout returns the events of p that have one of the subjects, or none if p is closed.
+func (h *Handler) waitingEventsAbout(
+	r store.Reader,
+	authority string,
+	p *state.Proposal,
+	subjects []trust.Subject,
+) ([]statuslog.Event, error) {
+	if !p.IsOpen(h.Now()) {
+		return nil, nil
+	}
+
+	_, events, err := state.LoadProposal(r, authority, p.ID)
+	return slices.DeleteFunc(events, func(e statuslog.Event) bool { return !slices.Contains(subjects, e.Subject) }), err
 }
 
 func (h *Handler) handleGetProposal(c *route.Call) error {
@@ -238,9 +287,12 @@ func (h *Handler) toAPIProposal(c *route.Call, p *state.Proposal, events []statu
 		Decider:  p.Decider,
 		Decided:  p.DecidedAt,
 		Count:    p.EventCount,
-		Events:   []api.Event{api.EventFromLog(&p.FirstEvent)},
 	}
-	for i := 1; i < len(events); i++ {
+	if len(events) == 0 {
+		events = []statuslog.Event{p.FirstEvent} // a closed proposal keeps no others
+	}
+
+	for i := range events {
 		out.Events = append(out.Events, api.EventFromLog(&events[i]))
 	}
 

@@ -6,9 +6,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/security/access"
@@ -157,4 +160,90 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	}
 
 	getJSON(fmt.Sprint("/v1/status-progress/", *p.Position), new(issuing.Progress))
+}
+
+// An officer who looks a credential up learns of the open proposals about it, whichever of their
+// lines name it.
+func TestProposalsAboutSubjects(t *testing.T) {
+	w := newIsolatedWorld(t)
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	token := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
+	otherToken := trusttest.Must(access.AddToken(file, "zhao", w.SigningIssuer.Code))
+	server := w.NewServerWith(t, func(c *apitest.Config) {
+		c.Tokens = trusttest.Must(access.OpenTokens(file))
+		c.IssuingConfig.Proposals = w.Registry
+	})
+
+	propose := func(key string, numbers ...byte) trust.Digest {
+		proposal := &state.OpenProposal{
+			Authority:      w.OperatedIssuer.Code,
+			Officer:        state.Officer{Name: "li"},
+			IdempotencyKey: key,
+		}
+		for _, n := range numbers {
+			proposal.Events = append(proposal.Events, statuslog.Event{
+				Kind:    statuslog.KindCredential,
+				Subject: trust.Subject{n},
+				Status:  statuslog.StatusRevoked,
+			})
+		}
+
+		if err := w.Registry.OpenProposal(t.Context(), proposal); err != nil {
+			t.Fatal(err)
+		}
+
+		return proposal.ID()
+	}
+
+	propose("three lines", 1, 2, 3)
+	propose("one line", 4)
+	withdrawal := apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/status-proposals/" + propose("withdrawn", 5, 6).String() + "/reject",
+		Token:  token,
+	}
+	apitest.ReadJSON(t, server.Send(withdrawal), new(api.Proposal))
+
+	for name, c := range map[string]struct {
+		token   string
+		numbers []byte
+		want    []string // each proposal's count of lines, and the lines that are returned
+	}{
+		"the first line":       {token, []byte{1}, []string{"3 [1]"}},
+		"the last line":        {token, []byte{3}, []string{"3 [3]"}},
+		"two subjects":         {token, []byte{3, 2}, []string{"3 [2 3]"}},
+		"two proposals":        {token, []byte{2, 4}, []string{"1 [4]", "3 [2]"}},
+		"a withdrawn proposal": {token, []byte{5}, nil},
+		"no proposal":          {token, []byte{7}, nil},
+		"another authority":    {otherToken, []byte{1}, nil},
+	} {
+		var subjects []string
+		for _, n := range c.numbers {
+			subjects = append(subjects, trust.Subject{n}.String())
+		}
+
+		var proposals []api.Proposal
+		path := "/v1/status-proposals?subjects=" + strings.Join(subjects, ",")
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: c.token}), &proposals)
+
+		var got []string
+		for _, p := range proposals {
+			var numbers []byte
+			for _, e := range p.Events {
+				numbers = append(numbers, e.Subject[0])
+			}
+
+			got = append(got, fmt.Sprint(p.Count, numbers))
+		}
+
+		slices.Sort(got) // proposals of the same second have no order
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: proposals = %q, want %q", name, got, c.want)
+		}
+	}
+
+	for _, subjects := range []string{"", "12ab", trust.Subject{1}.String() + ","} {
+		resp := server.Send(apitest.Request{Path: "/v1/status-proposals?subjects=" + subjects, Token: token})
+		apitest.AssertProblem(t, resp.Result(), http.StatusBadRequest, "malformed")
+	}
 }

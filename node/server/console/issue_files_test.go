@@ -366,18 +366,53 @@ func (a *archive) approveAsSecondOfficer() {
 	a.assertRemoteVerdict(string(a.files["two.pdf"]), verdict.Valid, noAnnouncedReason)
 }
 
-// affirmThreeVersions affirms all versions of one licence at once. Superseding needs the second officer.
+// delayFirstDraft holds the response about the first of three files until the other two are drafted.
+// It keeps that draft, and the body of the proposal.
+const delayFirstDraft = `{
+	const real = fetch;
+	let draftCount = 0;
+	let release;
+	const othersDrafted = new Promise((resolve) => (release = resolve));
+	window.fetch = async (path, init) => {
+		const number = String(path).includes("status-drafts?") && ++draftCount;
+		const response = await real(path, init);
+		if (number === 1) [window.firstDraft] = await Promise.all([response.clone().json(), othersDrafted]);
+		if (number === 3) release();
+		if (path === "../v1/status-proposals" && init.body) window.proposed = JSON.parse(init.body);
+		return response;
+	};
+}`
+
+// affirmThreeVersions affirms all versions of one licence at once. The proposal follows the order of
+// the list, however the drafts arrive, and the second officer can start from any of its files.
 func (a *archive) affirmThreeVersions() {
 	a.dropFiles(a.li, "v1.ofd", "v2.ofd", "v3.ofd")
+	a.li.Eval(delayFirstDraft, nil)
 	tickAndPress(a.li, "向全国发布")
 	waitForRow(a.li, "v3.ofd", "等待复核")
 
+	var isInListOrder bool
+	a.li.Eval("proposed.events[0].subject === firstDraft.events[0].subject", &isInListOrder)
+	if !isInListOrder {
+		a.Error("the proposal does not begin with the first file of the list")
+	}
+
 	qian := a.openSignedIn(a.localNode, browsertest.AddToken(a, a.localNode, "qian", a.police.Code))
 	qian.WaitForText("h1", "待办事项")
-	a.dropFiles(qian, "v1.ofd")
+	for _, c := range []struct{ file, notice string }{
+		{"v3.ofd", "li 已提请确认签发"},
+		{"v2.ofd", "li 已提请变更"},
+		{"v1.ofd", "li 已提请变更"},
+	} {
+		a.dropFiles(qian, c.file)
+		qian.WaitForText(".about", c.file)
+		qian.WaitForText("#main", c.notice)
+	}
+
 	qian.Press("查看复核事项")
 	qian.Fill("#confirm", "8")
 	qian.Press("同意")
+	qian.WaitForText("h1", "全国已变更")
 	a.waitForRemoteResult(verdict.Invalid, "v1.ofd", "v2.ofd")
 	a.waitForRemoteResult(verdict.Valid, "v3.ofd")
 }

@@ -95,6 +95,9 @@ var queryDocs = map[string]map[string]queryDoc{
 		"corrects": typed[uint64]("The position in the status log of the batch that is corrected."),
 		"as":       asInVerify,
 	},
+	"GET /v1/status-proposals": {
+		"subjects": typed[string]("The `subjects` of a history, separated by commas; selects the open proposals about them, each with only those events."),
+	},
 	"GET /v1/trust-lists/{province}": {
 		"digest": typed[trust.Digest]("Selects a list by its digest; the default is the present list."),
 	},

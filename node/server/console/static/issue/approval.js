@@ -33,8 +33,28 @@ const stageLabels = {
 /** Reports whether a proposal still needs an officer. */
 export const isOpen = (proposal) => proposal.stage === "pending" || proposal.stage === "approved";
 
-/** Reports whether an event is about a credential that was looked up. */
-export const isEventAbout = (event, credential) => Boolean(credential.subjects?.includes(event.subject));
+const isEventAbout = (event, credential) => Boolean(credential.subjects?.includes(event.subject));
+
+/**
+ * Returns the event that says what a proposal's events do to a credential, or undefined. A folder's
+ * proposal may both affirm a version and supersede it, and then the adverse status counts.
+ */
+export function decidingEvent(events, credential) {
+  const ownEvents = events.filter((event) => isEventAbout(event, credential));
+  return ownEvents.find((event) => event.status !== "valid") ?? ownEvents[0];
+}
+
+// The node keeps only the first event of a closed proposal, which may be about another credential.
+let lastWholeProposal;
+
+// Returns all events of a proposal, or none if the page has not seen them.
+function allEventsOf(proposal) {
+  if (proposal.events.length === proposal.count) {
+    lastWholeProposal = proposal;
+  }
+
+  return lastWholeProposal?.id === proposal.id ? lastWholeProposal.events : [];
+}
 
 const proposalTitle = (proposal) =>
   proposal.count === 1
@@ -89,7 +109,9 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
 
   const events = proposal.events.map((e) => ({ ...e, origin: credentials.find((c) => isEventAbout(e, c))?.label }));
   const [firstEvent] = events;
-  const credential = credentials.length === 1 && isEventAbout(firstEvent, credentials[0]) ? credentials[0] : undefined;
+  const allEvents = allEventsOf(proposal);
+  const ownEvent = credentials.length === 1 ? decidingEvent(allEvents, credentials[0]) : undefined;
+  const credential = ownEvent && credentials[0];
   const fitsOneSentence =
     proposal.count === 1 && ["credential", "file"].includes(firstEvent.kind) && !firstEvent.expires &&
     !firstEvent.sourceStatusCode;
@@ -114,11 +136,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     );
   if (proposal.stage === "recorded") {
     const remarks = [warning, h("p.lead", attribution)];
-    return replaceScreen("progress", proposal.position, {
-      credential,
-      event: credential ? firstEvent : event,
-      remarks,
-    });
+    return replaceScreen("progress", proposal.position, { credential, event: ownEvent ?? event, remarks });
   }
 
   history.replaceState(history.state, "", `#approval=${id}`);

@@ -6,7 +6,7 @@ import { provinceName } from "../lib/shell.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { describeDispute } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
-import { isEventAbout, isOpen } from "./approval.js";
+import { decidingEvent } from "./approval.js";
 import {
   affirmVerb,
   expiryText,
@@ -29,7 +29,8 @@ export async function credentialScreen({ page, show, signal }, query) {
   show(breadcrumb(), searchForm(signal), resultArea);
   $("#q", page).focus();
   try {
-    const [proposals, credential] = await Promise.all([callAPI("status-proposals"), lookUp(query)]);
+    const credential = await lookUp(query);
+    const [openProposal] = credential.subjects ? await callAPI(`status-proposals?subjects=${credential.subjects}`) : [];
     if (signal.aborted) {
       return;
     }
@@ -40,7 +41,7 @@ export async function credentialScreen({ page, show, signal }, query) {
 
     workspace.list?.markOpened(credential);
     currentScreen.viewer = credential.verdict && createViewer(credential);
-    fill(resultArea, renderCredential(credential, proposals));
+    fill(resultArea, renderCredential(credential, openProposal));
     if (query.file) {
       currentScreen.viewer.toggle();
     }
@@ -102,11 +103,10 @@ function renderRefusal({ foreign, verdict, query, unlistedCertificates }) {
   return screenHeader("open", t("非本机关签发", "Not issued by this authority"), [path, detail]);
 }
 
-function renderCredential(credential, proposals) {
+function renderCredential(credential, openProposal) {
   const { query, verdict, subject, events, lowerVersion } = credential;
   const { presentation, copy, issued } = verdict?.credential ?? {};
   const hasOwnDates = presentation || copy;
-  const openProposal = proposals.find((p) => isOpen(p) && isEventAbout(p.events[0], credential));
   return [
     credential.unlistedCertificates &&
       notice("open", unlistedAdvice, " ", certificatesButton(credential.unlistedCertificates)),
@@ -146,7 +146,7 @@ function renderCredential(credential, proposals) {
       notice(
         "open",
         t(
-          `${openProposal.proposer} 已提请${verbOf(openProposal.events[0])}，等待复核。`,
+          `${openProposal.proposer} 已提请${verbOf(decidingEvent(openProposal.events, credential))}，等待复核。`,
           `A proposal by ${openProposal.proposer} is awaiting approval. `
         ),
         button(t("查看复核事项", "Open the proposal"), () => navigate("approval", openProposal.id, [credential]))

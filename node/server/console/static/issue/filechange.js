@@ -38,8 +38,7 @@ function ambiguousSubjects(items) {
 export async function changeFiles(items, event, { report, signal }) {
   const rows = items.map((item) => item.row);
   const ambiguous = ambiguousSubjects(items);
-  // Plans are keyed by their events, so that two copies of a file produce only one statement.
-  const plans = new Map();
+  const drafts = new Map(); // by row
   const title = t("正在准备，尚未提交…", "Preparing; nothing has been sent yet…");
   const connectionNotice = h("div");
   const reportProgress = (...elements) => report(elements, connectionNotice);
@@ -51,31 +50,42 @@ export async function changeFiles(items, event, { report, signal }) {
 
     try {
       const requestDraft = () => draftEvents(row.credential, { ...event, expires });
-      const { events, warnings } = await retryUntilSettled(
-        requestDraft,
-        () => connectionNotice.replaceChildren(notSentNotice())
-      );
+      const draft = await retryUntilSettled(requestDraft, () => connectionNotice.replaceChildren(notSentNotice()));
       connectionNotice.replaceChildren();
-      const key = JSON.stringify(events);
-      if (events.length === 0) {
+      if (draft.events.length === 0) {
         row.outcome = { unchanged: true };
-      } else if (plans.has(key)) {
-        plans.get(key).rows.push(row);
       } else {
-        plans.set(key, { events, warnings, rows: [row] });
+        drafts.set(row, draft);
       }
     } catch (error) {
       row.outcome = error.problem?.code === "conflict" ? conflictOutcome : { refusal: explainError(error) };
     }
   });
 
-  for (const batch of splitIntoBatches(plans.values())) {
+  for (const batch of splitIntoBatches(plansOf(rows, drafts))) {
     const doneCount = rows.filter((row) => row.outcome).length;
     const progressText = `${formatCount(doneCount)} / ${formatCount(rows.length)}`;
     const progress = h("p", { role: "status" }, t(`正在提交，已完成 ${progressText}`, `Sending; ${progressText} done`));
     report(progress);
     await sendBatch(batch, (notice) => report(progress, notice));
   }
+}
+
+// Returns { events, warnings, rows } for each distinct draft, so that two copies of a file produce
+// only one statement. Plans follow the order of the rows, because drafts arrive in any order.
+function plansOf(rows, drafts) {
+  const plans = new Map();
+  for (const row of rows.filter((row) => drafts.has(row))) {
+    const draft = drafts.get(row);
+    const key = JSON.stringify(draft.events);
+    if (!plans.has(key)) {
+      plans.set(key, { ...draft, rows: [] });
+    }
+
+    plans.get(key).rows.push(row);
+  }
+
+  return plans.values();
 }
 
 // The events of one file stay in one batch.
