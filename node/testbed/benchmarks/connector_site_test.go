@@ -191,7 +191,11 @@ func (s *connectorSite) issueCode(row int) string {
 func (s *connectorSite) newIssuerCommand(ctx context.Context, token string, args ...string) *exec.Cmd {
 	args = slices.Concat([]string{"issuer"}, args, []string{"--node", s.homeNode.URL()})
 	cmd := exec.CommandContext(ctx, s.program, args...)
-	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+token, "HUTONG_DATABASE="+s.db.Address, "HUTONG_LANG=en")
+	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+token, "HUTONG_LANG=en")
+	if s.db != nil {
+		cmd.Env = append(cmd.Env, "HUTONG_DATABASE="+s.db.Address)
+	}
+
 	return cmd
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -23,8 +24,9 @@ import (
 )
 
 // targetsPerGroup is how many credentials are read, sent and reported together. A broken connection
-// leaves at most this many unconfirmed.
-const targetsPerGroup = 250
+// leaves at most this many unconfirmed. A group fills a batch, because a follower takes up to 100 ms
+// to learn of each commit, however small.
+const targetsPerGroup = maxBatchEvents
 
 // A target is one credential in a command that may take many. Reading fills in the fields that
 // identify it, planning fills in its events, and sending fills in its result. Once err is set, the
@@ -148,11 +150,7 @@ func (j *targetJob) run(targets []*target, progress *cli.Progress) error {
 
 	var applyErr error
 	printedCount := 0
-	for group := range slices.Chunk(targets, targetsPerGroup) {
-		j.readTargets(
-			withoutFailedTargets(group),
-			func(started int) { reportProgress(uint64(printedCount+started), uint64(len(targets))) },
-		)
+	for group := range j.readGroups(targets, reportProgress) {
 		applyErr = j.applyGroup(withoutFailedTargets(group))
 		for _, t := range group {
 			printedCount++
@@ -186,6 +184,37 @@ func (j *targetJob) run(targets []*target, progress *cli.Progress) error {
 	}
 
 	return nil
+}
+
+// readGroups yields the targets in groups that have been read. It reads the next group meanwhile,
+// because the caller mostly waits for the node.
+func (j *targetJob) readGroups(targets []*target, reportProgress func(done, total uint64)) iter.Seq[[]*target] {
+	return func(yield func([]*target) bool) {
+		var reader sync.WaitGroup
+		var readGroup []*target
+		readCount := 0
+		for group := range slices.Chunk(targets, targetsPerGroup) {
+			reader.Go(func() {
+				j.readTargets(
+					withoutFailedTargets(group),
+					func(started int) { reportProgress(uint64(readCount+started), uint64(len(targets))) },
+				)
+			})
+
+			continues := readGroup == nil || yield(readGroup)
+			reader.Wait()
+			if !continues {
+				return
+			}
+
+			readGroup = group
+			readCount += len(group)
+		}
+
+		if readGroup != nil {
+			yield(readGroup)
+		}
+	}
 }
 
 // readTargets reads the targets on all cores, and reports how many it has started.

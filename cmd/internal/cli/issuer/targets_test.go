@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -74,6 +75,60 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	} {
 		if got := strings.Count(out.String(), text); got != want {
 			t.Errorf("the output has %q %d times, want %d", text, got, want)
+		}
+	}
+}
+
+// Every target is read once, before its group is handed on. After the caller has stopped, only the
+// group that was read ahead has been read in vain.
+func TestReadGroups(t *testing.T) {
+	for name, c := range map[string]struct {
+		targetCount, groupsToTake, wantYielded, wantRead int
+	}{
+		"one file":          {1, 9, 1, 1},
+		"one full group":    {targetsPerGroup, 9, targetsPerGroup, targetsPerGroup},
+		"a last, short one": {2*targetsPerGroup + 7, 9, 2*targetsPerGroup + 7, 2*targetsPerGroup + 7},
+		"the caller stops":  {4 * targetsPerGroup, 1, targetsPerGroup, 2 * targetsPerGroup},
+	} {
+		var readCount atomic.Int64
+		j := targetJob{readTarget: func(t *target) error {
+			readCount.Add(1)
+			t.cachedContent = t.argument
+			return nil
+		}}
+
+		var targets []*target
+		for i := range c.targetCount {
+			targets = append(targets, &target{argument: fmt.Sprint(i)})
+		}
+
+		var yieldedCount, groupCount int
+		var lastProgress uint64
+		for group := range j.readGroups(targets, func(done, _ uint64) { lastProgress = done }) {
+			for _, got := range group {
+				if want := fmt.Sprint(yieldedCount); got.cachedContent != want {
+					t.Fatalf("%s: the content of target %d = %q, want %q", name, yieldedCount, got.cachedContent, want)
+				}
+
+				yieldedCount++
+			}
+
+			groupCount++
+			if groupCount == c.groupsToTake {
+				break
+			}
+		}
+
+		if yieldedCount != c.wantYielded {
+			t.Errorf("%s: targets yielded = %d, want %d", name, yieldedCount, c.wantYielded)
+		}
+
+		if got := int(readCount.Load()); got != c.wantRead {
+			t.Errorf("%s: targets read = %d, want %d", name, got, c.wantRead)
+		}
+
+		if int(lastProgress) != c.wantRead {
+			t.Errorf("%s: progress = %d, want %d", name, lastProgress, c.wantRead)
 		}
 	}
 }
