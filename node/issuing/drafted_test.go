@@ -179,7 +179,8 @@ func TestDraftsOfVersionsInAnyOrder(t *testing.T) {
 				}
 
 				for _, e := range draft.Events {
-					if !slices.ContainsFunc(batch.Events, func(old api.Event) bool { return reflect.DeepEqual(old, e) }) {
+					isCopy := func(old api.Event) bool { return reflect.DeepEqual(old, e) }
+					if !slices.ContainsFunc(batch.Events, isCopy) {
 						batch.Events = append(batch.Events, e)
 					}
 				}
