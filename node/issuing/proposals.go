@@ -105,11 +105,14 @@ func (h *Handler) handleListProposals(c *route.Call) error {
 
 	resp := []api.Proposal{}
 	for _, p := range slices.Backward(proposals) {
-		events := []statuslog.Event{p.FirstEvent}
-		if subjects != nil {
-			if events, err = h.waitingEventsAbout(tx.StoreReader(), c.Principal.Authority, &p, subjects); err != nil {
-				return err
-			}
+		if subjects == nil {
+			resp = append(resp, h.toAPIProposal(c, &p, nil))
+			continue
+		}
+
+		events, err := h.waitingEventsAbout(tx.StoreReader(), c.Principal.Authority, &p, subjects)
+		if err != nil {
+			return err
 		}
 
 		if len(events) > 0 {
@@ -277,6 +280,7 @@ func (h *Handler) respondWithProposal(c *route.Call, id trust.Digest, warnings .
 	return c.WritePrivateJSON(out)
 }
 
+// toAPIProposal converts p with the given events, or with its first event if there are none.
 func (h *Handler) toAPIProposal(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
 		ID:       p.ID,
@@ -289,7 +293,7 @@ func (h *Handler) toAPIProposal(c *route.Call, p *state.Proposal, events []statu
 		Count:    p.EventCount,
 	}
 	if len(events) == 0 {
-		events = []statuslog.Event{p.FirstEvent} // a closed proposal keeps no others
+		events = []statuslog.Event{p.FirstEvent}
 	}
 
 	for i := range events {

@@ -191,7 +191,7 @@ func (j *targetJob) run(targets []*target, progress *cli.Progress) error {
 func (j *targetJob) readGroups(targets []*target, reportProgress func(done, total uint64)) iter.Seq[[]*target] {
 	return func(yield func([]*target) bool) {
 		var reader sync.WaitGroup
-		var readGroup []*target
+		var previousGroup []*target
 		readCount := 0
 		for group := range slices.Chunk(targets, targetsPerGroup) {
 			reader.Go(func() {
@@ -201,18 +201,18 @@ func (j *targetJob) readGroups(targets []*target, reportProgress func(done, tota
 				)
 			})
 
-			continues := readGroup == nil || yield(readGroup)
+			hasCallerStopped := previousGroup != nil && !yield(previousGroup)
 			reader.Wait()
-			if !continues {
+			if hasCallerStopped {
 				return
 			}
 
-			readGroup = group
+			previousGroup = group
 			readCount += len(group)
 		}
 
-		if readGroup != nil {
-			yield(readGroup)
+		if previousGroup != nil {
+			yield(previousGroup)
 		}
 	}
 }

@@ -44,17 +44,9 @@ export function decidingEvent(events, credential) {
   return ownEvents.find((event) => event.status !== "valid") ?? ownEvents[0];
 }
 
-// The node keeps only the first event of a closed proposal, which may be about another credential.
+// The last proposal that was loaded with all its events. The node keeps only the first event of a
+// closed proposal, and that event may be about a different credential.
 let lastWholeProposal;
-
-// Returns all events of a proposal, or none if the page has not seen them.
-function allEventsOf(proposal) {
-  if (proposal.events.length === proposal.count) {
-    lastWholeProposal = proposal;
-  }
-
-  return lastWholeProposal?.id === proposal.id ? lastWholeProposal.events : [];
-}
 
 const proposalTitle = (proposal) =>
   proposal.count === 1
@@ -107,9 +99,13 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     return;
   }
 
+  if (proposal.events.length === proposal.count) {
+    lastWholeProposal = proposal;
+  }
+
   const events = proposal.events.map((e) => ({ ...e, origin: credentials.find((c) => isEventAbout(e, c))?.label }));
   const [firstEvent] = events;
-  const allEvents = allEventsOf(proposal);
+  const allEvents = lastWholeProposal?.id === proposal.id ? lastWholeProposal.events : [];
   const ownEvent = credentials.length === 1 ? decidingEvent(allEvents, credentials[0]) : undefined;
   const credential = ownEvent && credentials[0];
   const fitsOneSentence =
