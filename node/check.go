@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -159,7 +159,7 @@ func checkFileAccess(cfg *config.Config) error {
 	}
 
 	for _, file := range publicFiles {
-		_, err := os.ReadFile(file)
+		_, err := userfile.Read(file, userfile.MaxSmallBytes)
 		errs = append(errs, err)
 	}
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -25,22 +24,12 @@ func DecodeText(data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the file exceeds %d bytes", MaxFileBytes)
 	}
 
-	var text string
-	var ok bool
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		text, ok = charset.DecodeUTF16(data, binary.LittleEndian)
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		text, ok = charset.DecodeUTF16(data, binary.BigEndian)
-	default:
-		text, ok = charset.Decode(data)
-	}
-
-	if !ok || strings.ContainsRune(text, 0) {
+	text, ok := charset.DecodeFile(data)
+	if !ok {
 		return nil, errors.New("the file is not UTF-8, UTF-16 or GBK text; save it as UTF-8")
 	}
 
-	return []byte(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")), nil
+	return []byte(strings.ReplaceAll(text, "\r\n", "\n")), nil
 }
 
 // Decode decodes a hand-edited YAML file into v, and refuses unknown and repeated keys. An empty

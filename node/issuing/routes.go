@@ -236,7 +236,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:         "Convert a table of statuses to events without appending them",
 			RequiredToken:     "authority",
 			RequestMediaTypes: "text/csv application/octet-stream",
-			Response:          []TableRow{},
+			Response:          Table{},
 		},
 		{
 			Pattern:       "POST /v1/status-previews",

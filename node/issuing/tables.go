@@ -9,6 +9,14 @@ import (
 // maxTableBytes is the size limit of an uploaded table.
 const maxTableBytes = 16 << 20
 
+// A Table is an uploaded table of statuses.
+type Table struct {
+	// the rows below the headings that are not blank
+	Rows []TableRow `json:"rows"`
+	// the headings of the columns that were not read, such as 备注
+	IgnoredColumns []string `json:"ignoredColumns,omitzero"`
+}
+
 // A TableRow is one row of an uploaded table of statuses. It has either an event or a fault.
 type TableRow struct {
 	// the row's number as a spreadsheet program shows it, counted from 1
@@ -29,14 +37,14 @@ func (h *Handler) handleReadTable(c *route.Call) error {
 		return err
 	}
 
-	rows, err := statustable.ReadUpload(body)
+	table, err := statustable.ReadUpload(body)
 	if err != nil {
 		return err
 	}
 
-	response := make([]TableRow, len(rows))
+	response := make([]TableRow, len(table.Rows))
 	translations := map[string]string{} // a table usually repeats its faults
-	for i, row := range rows {
+	for i, row := range table.Rows {
 		response[i].Row = row.Number
 		if row.Err == nil {
 			response[i].Event = toTableEvent(row)
@@ -55,7 +63,7 @@ func (h *Handler) handleReadTable(c *route.Call) error {
 		response[i].Column = row.InvalidColumn
 	}
 
-	return c.WritePrivateJSON(response)
+	return c.WritePrivateJSON(Table{Rows: response, IgnoredColumns: table.IgnoredColumns})
 }
 
 func toTableEvent(row *statustable.Row) *api.Event {

@@ -83,7 +83,7 @@ func ReadToken(tokenFile string) (string, error) {
 
 	if tokenFile != "" {
 		data, err := keyfile.LoadSecret(tokenFile, KeyServerProtector())
-		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
+		if text := strings.TrimSpace(string(data)); err != nil || text != "" {
 			return text, err
 		}
 

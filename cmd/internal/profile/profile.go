@@ -8,12 +8,10 @@
 package profile
 
 import (
-	"bytes"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,8 +21,10 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -140,14 +140,14 @@ func readWithCheck(path string, checkFile func(os.FileInfo) error) (*Profile, er
 		return nil, err
 	}
 
-	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	data, err := userfile.ReadOpen(f, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
 	p := new(Profile)
 	// The parser's error is dropped, because it may quote the token.
-	if len(data) > maxFileBytes || strictjson.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), p) != nil {
+	if strictjson.Unmarshal(charset.DecodeBOM(data), p) != nil {
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
 

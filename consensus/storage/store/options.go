@@ -33,7 +33,7 @@ func newPebbleOptions(s *Store) *pebble.Options {
 		Cleaner:            newCleaner(),
 		Comparer:           comparer,
 		FormatMajorVersion: pebbledb.Format,
-		Logger:             pebbleLogger{s.cfg.Logger, s.cfg.OnFatal},
+		Logger:             newPebbleLogger(s.cfg.Logger, s.cfg.OnFatal),
 		MaxOpenFiles:       maxOpenSSTables(),
 		MemTableSize:       memTableSize,
 		ReadOnly:           s.frozenFS != nil,

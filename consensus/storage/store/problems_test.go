@@ -91,7 +91,7 @@ func (e *errnoError) Unwrap() error { return e.errno }
 // A fatal error wraps its cause, because a full disk and a failing disk have different exit codes.
 func TestFatalKeepsTheCause(t *testing.T) {
 	var got error
-	l := pebbleLogger{slog.New(slog.DiscardHandler), func(err error) { got = err }}
+	l := newPebbleLogger(slog.New(slog.DiscardHandler), func(err error) { got = err })
 	done := make(chan struct{})
 	go func() { // Fatalf ends its goroutine
 		defer close(done)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -434,36 +433,12 @@ func (s *Store) removeLeftovers(currentDBNumber uint64) error {
 	return nil
 }
 
-// pebbleLogger forwards Pebble's messages and replaces its Fatalf, which would exit the process.
-type pebbleLogger struct {
-	log     *slog.Logger
-	onFatal func(error)
-}
-
-func (l pebbleLogger) Infof(format string, args ...any) {
-	l.log.Debug("state database", "detail", fmt.Sprintf(format, args...))
-}
-
-func (l pebbleLogger) Errorf(format string, args ...any) {
-	l.log.Error("state database", "detail", fmt.Sprintf(format, args...))
-}
-
-func (l pebbleLogger) Fatalf(format string, args ...any) {
-	l.onFatal(fmt.Errorf("writing the state: %w", errorFromLogArgs(format, args)))
-	runtime.Goexit() // Pebble relies on Fatalf not returning
-}
-
-// errorFromLogArgs formats a message and wraps the first error among its arguments, so that callers
-// can distinguish a full disk from a failing one.
-func errorFromLogArgs(format string, args []any) error {
-	text := fmt.Sprintf(format, args...)
-	for _, a := range args {
-		if err, ok := a.(error); ok {
-			return fmt.Errorf("%s: %w", strings.TrimSuffix(strings.TrimSuffix(text, err.Error()), ": "), err)
-		}
+func newPebbleLogger(log *slog.Logger, onFatal func(error)) pebbledb.Logger {
+	return pebbledb.Logger{
+		OnInfo:  func(detail string) { log.Debug("state database", "detail", detail) },
+		OnError: func(detail string) { log.Error("state database", "detail", detail) },
+		OnFatal: func(err error) { onFatal(fmt.Errorf("writing the state: %w", err)) },
 	}
-
-	return errors.New(text)
 }
 
 // Lock prevents the Store in dir from being opened until the lock is closed. It fails if the Store

@@ -69,8 +69,9 @@ func TestChineseHasNoGoDurations(t *testing.T) {
 			t.Errorf("EN.Sprintf(%v) = %q, want it unchanged", d, got)
 		}
 
-		message := "the database has sent nothing for " + d.String()
-		if got := ZH.TranslateMessage(message); got != "数据库已有 "+want+"未返回任何数据" {
+		message := "the database has sent nothing for " + d.String() +
+			"; add the indexes that the query needs, or raise --timeout"
+		if got := ZH.TranslateMessage(message); !strings.HasPrefix(got, "数据库已有 "+want+"未返回任何数据") {
 			t.Errorf("TranslateMessage(%q) = %q, want %q in it", message, got, want)
 		}
 	}

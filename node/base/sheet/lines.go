@@ -11,8 +11,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	textunicode "golang.org/x/text/encoding/unicode"
-
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
@@ -33,10 +31,12 @@ type Line struct {
 // A LineReader reads the lines of a file in UTF-8, GB 18030, or UTF-16 with a byte order mark. Its
 // memory does not grow with the file. It is not safe for concurrent use.
 type LineReader struct {
-	content   io.ReaderAt
-	isUTF16   bool
-	encoding  charset.Encoding // of the scanner's bytes
-	lineCount int
+	content       io.ReaderAt
+	hasBOM        bool
+	isUTF16       bool
+	hasCRLineEnds bool             // as in the type "CSV (Macintosh)"
+	encoding      charset.Encoding // of the scanner's bytes
+	lineCount     int
 
 	scanner    *bufio.Scanner
 	lineNumber int    // of the scanner's last line
@@ -46,17 +46,24 @@ type LineReader struct {
 // NewLineReader reads content once to detect its encoding. It fails if content is a workbook, or has
 // a line above MaxLineBytes.
 func NewLineReader(content io.ReaderAt) (*LineReader, error) {
-	var magic [4]byte
-	if _, err := content.ReadAt(magic[:], 0); err != nil && err != io.EOF {
+	start := make([]byte, 4<<10)
+	n, err := content.ReadAt(start, 0)
+	if err != nil && err != io.EOF {
 		return nil, err
 	}
 
-	prefix := string(magic[:])
-	if prefix == "PK\x03\x04" || prefix == "\xd0\xcf\x11\xe0" {
+	start = start[:n]
+	if bytes.HasPrefix(start, []byte("PK\x03\x04")) || bytes.HasPrefix(start, []byte("\xd0\xcf\x11\xe0")) {
 		return nil, ErrWorkbook
 	}
 
-	r := &LineReader{content: content, isUTF16: prefix[:2] == "\xff\xfe" || prefix[:2] == "\xfe\xff"}
+	startText := charset.DecodeBOM(start)
+	r := &LineReader{
+		content:       content,
+		hasBOM:        charset.HasBOM(start),
+		isUTF16:       !bytes.HasSuffix(start, startText), // more than a mark has changed
+		hasCRLineEnds: bytes.Count(startText, []byte("\r")) > 1 && !bytes.Contains(startText, []byte("\n")),
+	}
 	if err := r.detectEncoding(); err != nil {
 		return nil, err
 	}
@@ -66,14 +73,23 @@ func NewLineReader(content io.ReaderAt) (*LineReader, error) {
 }
 
 func (r *LineReader) rewind() {
-	var input io.Reader = io.NewSectionReader(r.content, 0, math.MaxInt64)
-	if r.isUTF16 {
-		input = textunicode.UTF16(textunicode.LittleEndian, textunicode.ExpectBOM).NewDecoder().Reader(input)
+	r.scanner = bufio.NewScanner(charset.NewBOMReader(io.NewSectionReader(r.content, 0, math.MaxInt64)))
+	r.scanner.Buffer(nil, MaxLineBytes+len("\r\n"))
+	if r.hasCRLineEnds {
+		r.scanner.Split(scanCRLines)
 	}
 
-	r.scanner = bufio.NewScanner(input)
-	r.scanner.Buffer(nil, MaxLineBytes+len("\r\n"))
 	r.lineNumber = 0
+	r.lookahead = nil
+}
+
+// scanCRLines is like bufio.ScanLines, but a carriage return also ends a line.
+func scanCRLines(data []byte, atEOF bool) (advance int, line []byte, _ error) {
+	if i := bytes.IndexAny(data, "\r\n"); i >= 0 {
+		return i + 1, data[:i], nil
+	}
+
+	return bufio.ScanLines(data, atEOF)
 }
 
 // scanLine returns the bytes of the next line, or io.EOF.
@@ -121,7 +137,7 @@ func (r *LineReader) detectEncoding() error {
 	}
 
 	switch {
-	case r.isUTF16:
+	case r.hasBOM:
 		r.encoding = charset.UTF8
 	case validCount > invalidCount:
 		r.encoding = validLines.Encoding()
@@ -133,8 +149,10 @@ func (r *LineReader) detectEncoding() error {
 }
 
 // isValueRune reports whether c keeps a line from being blank. Spreadsheet programs append rows that
-// have only separators.
-func isValueRune(c rune) bool { return !strings.ContainsRune(separators, c) && !unicode.IsSpace(c) }
+// have only separators, and the clients of databases underline the headings.
+func isValueRune(c rune) bool {
+	return !strings.ContainsRune(separators+"-+—－", c) && !unicode.IsSpace(c) && !unicode.Is(unicode.Cf, c)
+}
 
 // Count returns the number of lines in the file that are not blank.
 func (r *LineReader) Count() int { return r.lineCount }
@@ -174,13 +192,13 @@ func (r *LineReader) peekAt(i int) (Line, error) {
 			text = string(raw)
 		}
 
+		if ok && r.lineNumber == 1 { // a converter may have encoded the mark in GB 18030
+			text = string(charset.DecodeBOM([]byte(text)))
+		}
+
 		// The UTF-16 decoder replaces what it cannot read.
 		hasReplacement := r.isUTF16 && strings.ContainsRune(text, utf8.RuneError)
-		r.lookahead = append(r.lookahead, Line{
-			Number:        r.lineNumber,
-			Text:          strings.TrimPrefix(text, ByteOrderMark),
-			IsUndecodable: !ok || hasReplacement,
-		})
+		r.lookahead = append(r.lookahead, Line{Number: r.lineNumber, Text: text, IsUndecodable: !ok || hasReplacement})
 	}
 
 	return r.lookahead[i], nil

@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
 )
 
 // separators are the characters that may separate cells. The commonest one in the header applies.
-const separators = ",;\t"
+const separators = ",;\t|，；"
 
 // The errors of a Record.
 var (
@@ -32,35 +31,31 @@ type Record struct {
 type Reader struct {
 	lines           *LineReader
 	header          []string
+	headerNumber    int
+	headerRowCount  int // including the title
+	serialIndex     int // of the column with running numbers, or -1
 	separator       rune
 	joinedLineCount int           // the line breaks within cells so far, which do not start a row
 	buffer          *bufio.Reader // csv.NewReader would allocate one for each row
 }
 
-// NewReader reads the next line as the header. It fails if that line is missing or malformed.
-func NewReader(lines *LineReader) (*Reader, error) {
-	line, err := lines.Peek()
-	if err != nil {
-		return nil, fmt.Errorf("reading the column names: %w", err)
-	}
-
+// NewReader reads the header from lines, of which none may have been consumed. It skips a title above the header,
+// which it finds by the names of columns. It fails if the header is missing or malformed.
+func NewReader(lines *LineReader, columns []Column) (*Reader, error) {
 	r := &Reader{lines: lines, buffer: bufio.NewReader(nil)}
-	r.separator = slices.MaxFunc([]rune(separators), func(a, b rune) int {
-		return strings.Count(line.Text, string(a)) - strings.Count(line.Text, string(b))
-	})
-
-	header, err := r.readRecord()
-	if err != nil {
+	if err := r.readHeader(columns); err != nil {
 		return nil, err
 	}
 
-	if header.Err != nil {
-		return nil, fmt.Errorf("reading the column names: %w", header.Err)
-	}
-
-	r.header = header.Cells
+	r.serialIndex = slices.IndexFunc(r.header, serialColumn.HasName)
 	return r, nil
 }
+
+// HeaderNumber returns the number of the header's row, counted from 1.
+func (r *Reader) HeaderNumber() int { return r.headerNumber }
+
+// LineCount returns the number of lines below the header that are not blank.
+func (r *Reader) LineCount() int { return r.lines.Count() - r.headerRowCount }
 
 // Header returns the names of the columns. A spreadsheet program may add columns with an empty name.
 func (r *Reader) Header() []string { return r.header }
@@ -73,7 +68,7 @@ func (r *Reader) Next() (Record, error) {
 			return record, err
 		}
 
-		if !slices.ContainsFunc(record.Cells, func(cell string) bool { return cell != "" }) {
+		if r.isBlank(record.Cells) {
 			continue
 		}
 
@@ -83,6 +78,21 @@ func (r *Reader) Next() (Record, error) {
 
 		return record, nil
 	}
+}
+
+// isBlank reports whether a row has nothing but its running number, as at the end of a prepared form.
+func (r *Reader) isBlank(cells []string) bool {
+	for i, cell := range cells {
+		if i == r.serialIndex {
+			cell = strings.Trim(cell, "0123456789")
+		}
+
+		if strings.ContainsFunc(cell, isValueRune) {
+			return false
+		}
+	}
+
+	return true
 }
 
 // matchesHeader reports whether there is one cell for each column, and no value without a heading.

@@ -9,7 +9,7 @@ import (
 
 // describeRows returns the number and the cells of each row, or the error of the whole file.
 func describeRows(text string) (rows []string) {
-	r, err := newFileReader([]byte(text))
+	r, err := NewBytesReader([]byte(text), nil)
 	if err != nil {
 		return []string{err.Error()}
 	}

@@ -1,7 +1,5 @@
 package sheet
 
-import "strings"
-
 var answersByWord = map[string]bool{
 	"yes": true,
 	"y":   true,
@@ -17,6 +15,6 @@ var answersByWord = map[string]bool{
 // ParseYesNo reads a cell in which a person answers a question, in English or Chinese. An empty cell means
 // no. ok is false for any other text.
 func ParseYesNo(cell string) (isYes, ok bool) {
-	isYes, ok = answersByWord[strings.ToLower(cell)]
+	isYes, ok = answersByWord[Word(cell)]
 	return isYes, ok
 }

@@ -40,8 +40,8 @@ func loadProxyURL(cfg config.CRLs, protector keyfile.Protector) (*url.URL, error
 			return nil, err
 		}
 
-		// Editors add a line ending, and on Windows also a byte order mark.
-		proxy.User = url.UserPassword(proxy.User.Username(), strings.Trim(string(content), "\ufeff\r\n"))
+		// Editors add a line ending.
+		proxy.User = url.UserPassword(proxy.User.Username(), strings.Trim(string(content), "\r\n"))
 	}
 
 	return proxy, nil

@@ -45,20 +45,39 @@ type Row struct {
 // HasStatusValid reports whether the row's status is valid.
 func (r *Row) HasStatusValid() bool { return r.Event.Status == statuslog.StatusValid }
 
+// A Table is a table of statuses.
+type Table struct {
+	Rows           []*Row
+	IgnoredColumns []string // the headings of the columns that were not read, which the officer should see
+}
+
+// ErrNoStatusColumn is returned for a file that is not a table of statuses.
+var ErrNoStatusColumn = trust.Refuse(trust.Malformed, "no row has the heading status (状态); give the table a row of headings, such as identifier,status")
+
 // Read parses a CSV file of 1 to 200,000 rows. An invalid row gets an Err. The error is a
 // *trust.Refusal, and concerns the whole file.
-func Read(file []byte) ([]*Row, error) { return read(file, importColumns) }
+func Read(file []byte) (*Table, error) { return read(file, importColumns) }
 
 // ReadUpload is like Read, but accepts only the columns that suspend or terminate a licence by its
 // identifier or handle.
-func ReadUpload(file []byte) ([]*Row, error) { return read(file, uploadColumns) }
+func ReadUpload(file []byte) (*Table, error) { return read(file, uploadColumns) }
 
-func read(file []byte, columns []sheet.Column) ([]*Row, error) {
-	if err := checkHeader(file, columns); err != nil {
+func read(file []byte, columns []sheet.Column) (*Table, error) {
+	reader, err := sheet.NewBytesReader(file, columns)
+	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
 	}
 
-	records, err := sheet.ReadRows(file, columns, maxRows)
+	if !reader.HasColumn(Status) {
+		return nil, ErrNoStatusColumn
+	}
+
+	ignoredColumns, err := checkHeader(reader, columns)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "%v", err)
+	}
+
+	records, err := reader.ReadRows(columns, maxRows)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
 	}
@@ -76,19 +95,16 @@ func read(file []byte, columns []sheet.Column) ([]*Row, error) {
 		rows[i] = row
 	}
 
-	return rows, nil
+	return &Table{Rows: rows, IgnoredColumns: ignoredColumns}, nil
 }
 
 // checkHeader rejects unknown columns, so that a misspelt optional column is noticed.
-func checkHeader(file []byte, columns []sheet.Column) error {
-	header, err := sheet.ReadHeader(file)
+func checkHeader(reader *sheet.Reader, columns []sheet.Column) (ignoredColumns []string, _ error) {
 	switch {
-	case err != nil:
-		return err
-	case slices.ContainsFunc(header, ledgerDigests.HasName):
-		return errors.New("a ledger is for reference only and cannot be uploaded; drop the files on the console, or paste one row's digests into its search box")
-	case slices.ContainsFunc(header, PrintedNumber.HasName):
-		return errors.New("a status cannot be changed by printed licence number; remove that column, and put the 证照标识 in the column identifier")
+	case reader.HasColumn(ledgerDigests):
+		return nil, errors.New("a ledger is for reference only and cannot be uploaded; drop the files on the console, or paste one row's digests into its search box")
+	case reader.HasColumn(PrintedNumber):
+		return nil, errors.New("a status cannot be changed by printed licence number; remove that column, and put the 证照标识 in the column identifier")
 	}
 
 	var names []string
@@ -96,13 +112,18 @@ func checkHeader(file []byte, columns []sheet.Column) error {
 		names = append(names, c.NameEN+"/"+c.NameZH)
 	}
 
-	for i, name := range header {
-		if name != "" && !slices.ContainsFunc(columns, func(c sheet.Column) bool { return c.HasName(name) }) {
-			return fmt.Errorf("column %d has an unknown name; valid names: %s", i+1, strings.Join(names, " "))
+	for i, heading := range reader.Header() {
+		isKnown := slices.ContainsFunc(columns, func(c sheet.Column) bool { return c.HasName(heading) })
+		switch {
+		case heading == "", isKnown:
+		case sheet.IsIgnorable(heading):
+			ignoredColumns = append(ignoredColumns, heading)
+		default:
+			return nil, fmt.Errorf("column %d has an unknown name; valid names: %s", i+1, strings.Join(names, " "))
 		}
 	}
 
-	return nil
+	return ignoredColumns, nil
 }
 
 // parse fills in r. If one cell causes the error, it also returns that cell's column.
@@ -118,7 +139,7 @@ func (r *Row) parse(record sheet.Row) (column string, err error) {
 	r.Event.Reason = record.Text("reason")
 	r.Event.SourceStatusCode = record.Text("sourceStatusCode")
 	r.HadFreeText = statement.DropFreeText(&r.Event)
-	if r.Event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
+	if r.Event.Status, err = statuslog.ParseStatus(record.Word("status")); err != nil {
 		return "status", errors.New("unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred")
 	}
 
@@ -126,11 +147,11 @@ func (r *Row) parse(record sheet.Row) (column string, err error) {
 		return "status", statement.ErrReinstatesInBulk
 	}
 
-	if err := r.parseEffective(record.Text("effective")); err != nil {
+	if err := r.parseEffective(record.Date("effective")); err != nil {
 		return "effective", err
 	}
 
-	if err := r.parseExpiry(record.Text("expires")); err != nil {
+	if err := r.parseExpiry(record.Date("expires")); err != nil {
 		return "expires", err
 	}
 
@@ -139,8 +160,8 @@ func (r *Row) parse(record sheet.Row) (column string, err error) {
 }
 
 func (r *Row) parseTarget(record sheet.Row) (column string, err error) {
-	r.Identifier = record.Text("identifier")
-	r.Handle = strings.ToLower(record.Text("handle"))
+	_, r.Identifier, _ = ParseIdentifier(record.Text("identifier"))
+	r.Handle = record.Word("handle")
 	r.HasExplicitSubject = record.Text("kind") != "" || record.Text("subject") != ""
 	r.Event.Kind = statuslog.KindCredential
 	switch {
@@ -168,11 +189,11 @@ func (r *Row) parseSubject(record sheet.Row) (err error) {
 		return errInvalidRowTarget
 	}
 
-	if r.Event.Kind, err = statuslog.ParseKind(record.Text("kind")); err != nil {
+	if r.Event.Kind, err = statuslog.ParseKind(record.Word("kind")); err != nil {
 		return errInvalidRowTarget
 	}
 
-	if err := r.Event.Subject.UnmarshalText([]byte(record.Text("subject"))); err != nil {
+	if err := r.Event.Subject.UnmarshalText([]byte(record.Word("subject"))); err != nil {
 		return errInvalidRowTarget
 	}
 
@@ -209,10 +230,10 @@ func (r *Row) parseExpiry(text string) (err error) {
 // parseSuccessor accepts PROVINCE/SUBJECT for a licence of another province, and treats any other
 // text as an identifier, which the node checks.
 func (r *Row) parseSuccessor(text string) {
-	province, subject, _ := strings.Cut(text, "/")
+	province, subject, _ := strings.Cut(sheet.Word(text), "/")
 	link := statuslog.Link{Province: trust.Province(province)}
 	if err := link.Subject.UnmarshalText([]byte(subject)); err != nil {
-		r.SuccessorIdentifier = text
+		_, r.SuccessorIdentifier, _ = ParseIdentifier(text)
 		return
 	}
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -122,7 +121,7 @@ func isSystemError(err error) bool {
 
 func (d *database) open() (err error) {
 	done := make(chan struct{})
-	go func() { // pebbleLogger.Fatalf exits the goroutine
+	go func() { // pebbledb.Logger.Fatalf exits the goroutine
 		defer close(done)
 		defer func() {
 			if p := recover(); p != nil { // Pebble panics on some corrupt files
@@ -133,7 +132,7 @@ func (d *database) open() (err error) {
 			FS:                    d.encryptedFS,
 			CacheSize:             pebbledb.MinCacheSize(memTableSize),
 			FormatMajorVersion:    pebbledb.Format,
-			Logger:                pebbleLogger{d},
+			Logger:                d.newPebbleLogger(),
 			MemTableSize:          memTableSize,
 			L0CompactionThreshold: l0CompactionThreshold,
 			L0StopWritesThreshold: l0StopWritesThreshold,
@@ -201,7 +200,7 @@ func (d *database) checkSpace() error {
 	return nil
 }
 
-// commit writes a batch. It uses a new goroutine, because pebbleLogger.Fatalf exits the writing
+// commit writes a batch. It uses a new goroutine, because pebbledb.Logger.Fatalf exits the writing
 // goroutine when the disk fails.
 func (d *database) commit(opts *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
 	if err := d.Err(); err != nil {
@@ -258,27 +257,15 @@ func (d *database) scan(lower, upper []byte, f func(key, value []byte) bool) err
 	return iter.Close()
 }
 
-// A pebbleLogger forwards Pebble's messages. A fatal message marks the store as failed but does not
-// stop the node.
-type pebbleLogger struct{ db *database }
-
-func (l pebbleLogger) Infof(string, ...any) {}
-
-func (l pebbleLogger) Errorf(format string, args ...any) {
-	l.db.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
-}
-
-func (l pebbleLogger) Fatalf(format string, args ...any) {
-	err := fmt.Errorf("%w: %s", errStoreFailed, fmt.Sprintf(format, args...))
-	for _, a := range args {
-		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from corruption
-			err = fmt.Errorf("%w: %w", errStoreFailed, cause)
-		}
+// newPebbleLogger returns a logger whose fatal messages mark the store as failed, but do not stop the node.
+func (d *database) newPebbleLogger() pebbledb.Logger {
+	return pebbledb.Logger{
+		OnError: func(detail string) { d.log.Error("error in the record store", "detail", detail) },
+		OnFatal: func(cause error) {
+			err := fmt.Errorf("%w: %w", errStoreFailed, cause)
+			if d.fatalErr.CompareAndSwap(nil, &err) {
+				d.log.Error("no more usage records will be stored until a restart", "error", err)
+			}
+		},
 	}
-
-	if l.db.fatalErr.CompareAndSwap(nil, &err) {
-		l.db.log.Error("no more usage records will be stored until a restart", "error", err)
-	}
-
-	runtime.Goexit() // Pebble relies on Fatalf not returning
 }

@@ -28,13 +28,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/security/dbtls"
 	"github.com/hutong-project/hutong/trust"
@@ -79,6 +79,11 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	}
 
 	dbtls.SetMode(u)
+	roots, err := dbtls.TakeRoots(u)
+	if err != nil {
+		return nil, ErrInvalidAddress
+	}
+
 	address = u.String()
 	cfg, err := pgxpool.ParseConfig(address)
 	// An @ here is the remainder of an unescaped password.
@@ -86,6 +91,7 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 		return nil, ErrInvalidAddress
 	}
 
+	dbtls.UseRoots(&cfg.ConnConfig.Config, roots)
 	cfg.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
 		if reparsed, err := pgx.ParseConfig(address); err == nil { // the passfile may have changed
 			c.Password = reparsed.Password
@@ -120,7 +126,8 @@ func CheckAddress(address string) error {
 
 	s.Close()
 	if u, parseErr := url.Parse(address); parseErr == nil && u.Query().Has("passfile") {
-		_, err = os.ReadFile(u.Query().Get("passfile")) // otherwise the driver would continue without a password
+		// Otherwise the driver would continue without a password.
+		_, err = userfile.Read(u.Query().Get("passfile"), userfile.MaxSmallBytes)
 	}
 
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // The functions that take a path edit access.yaml in a key directory, which holds the draft of the
@@ -53,7 +54,7 @@ func readTokenFile(path string) (*tokenFile, error) {
 		return nil, err
 	}
 
-	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
+	data = bytes.ReplaceAll(charset.DecodeBOM(data), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != emptyTokenFile {
 		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was truncated; restore it, or add that line",
 			path)

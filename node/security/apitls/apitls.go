@@ -12,12 +12,12 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/base/reload"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -85,7 +85,7 @@ func (r *Reloader) currentKeyPair() *tls.Certificate {
 }
 
 func (r *Reloader) load() error {
-	chain, err := os.ReadFile(r.cfg.CertFile)
+	chain, err := userfile.ReadText(r.cfg.CertFile)
 	if err != nil {
 		return err
 	}

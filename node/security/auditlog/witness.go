@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -73,7 +74,7 @@ func AddFetchTime(checkpoint []byte, now trust.Time) ([]byte, error) {
 
 // ReadCheckpoint reads a node's checkpoint file, or the result of AddFetchTime.
 func ReadCheckpoint(path string) (Witness, error) {
-	text, err := readFilePrefix(path, 2*signatureFormat.MaxBytes)
+	text, err := userfile.ReadText(path)
 	if err != nil {
 		return Witness{}, err
 	}
@@ -107,7 +108,7 @@ func signerIndex(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
 
 // ReadPublicKeys reads a PEM file of at least one SM2 public key, in order.
 func ReadPublicKeys(path string) (keys []*sm2sig.PublicKey, err error) {
-	text, err := readFilePrefix(path, 1<<20)
+	text, err := userfile.ReadText(path)
 	if err != nil {
 		return nil, err
 	}

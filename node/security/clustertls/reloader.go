@@ -6,9 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -16,10 +14,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/base/reload"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 const maxFileBytes = 64 << 10
@@ -255,26 +255,16 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, verifyAt time.T
 }
 
 func readCertificates(path string, fileVerifier *signedfile.Verifier) ([]*x509.Certificate, error) {
-	file, err := os.Open(path)
+	data, err := userfile.Read(path, maxFileBytes)
 	if err != nil {
 		return nil, err
-	}
-	defer file.Close()
-
-	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	if err != nil {
-		return nil, err
-	}
-
-	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, maxFileBytes)
 	}
 
 	if err := fileVerifier.CheckCoveredFile(path, data); err != nil {
 		return nil, err
 	}
 
-	certificates, err := ParseCertificates(data)
+	certificates, err := ParseCertificates(charset.DecodeBOM(data))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}

@@ -10,18 +10,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/security/tlcp"
@@ -125,7 +124,7 @@ func (cfg Config) tlsConfig() (*tls.Config, error) {
 	caPEM := cfg.CAPEM
 	if cfg.CAFile != "" {
 		var err error
-		caPEM, err = os.ReadFile(cfg.CAFile)
+		caPEM, err = userfile.Read(cfg.CAFile, userfile.MaxSmallBytes)
 		if err != nil {
 			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
 		}
@@ -135,8 +134,8 @@ func (cfg Config) tlsConfig() (*tls.Config, error) {
 		}
 	}
 
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(caPEM) {
+	roots, ok := userfile.ParseRoots(caPEM)
+	if !ok {
 		return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", cmp.Or(cfg.CAFile, "hutong.profile"))
 	}
 

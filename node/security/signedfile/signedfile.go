@@ -14,13 +14,11 @@ package signedfile
 import (
 	"bytes"
 	"encoding/base64"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -132,7 +130,7 @@ func fileChangedError(name string) error {
 // HashFiles returns the digests of the files at paths, which are absolute or relative to dir.
 func HashFiles(dir string, paths []string) (files []CoveredFile, err error) {
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		content, err := readFileLimited(resolvePath(dir, path))
+		content, err := userfile.Read(resolvePath(dir, path), maxFileBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -154,19 +152,4 @@ func resolvePath(dir, path string) string {
 	}
 
 	return path
-}
-
-func readFileLimited(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	content, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	if len(content) > maxFileBytes {
-		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, maxFileBytes)
-	}
-
-	return content, err
 }

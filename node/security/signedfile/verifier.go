@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -140,7 +141,7 @@ func (v *Verifier) CheckCoveredFile(path string, content []byte) error {
 		return nil
 	}
 
-	mainText, err := readFileLimited(v.cfg.Path)
+	mainText, err := userfile.Read(v.cfg.Path, maxFileBytes)
 	if err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (v *Verifier) verifyAndAdvanceSerial(path, subject string, text []byte) (*S
 
 	for _, f := range statement.Files {
 		coveredPath := resolvePath(filepath.Dir(path), f.Path)
-		if content, err := readFileLimited(coveredPath); err != nil {
+		if content, err := userfile.Read(coveredPath, maxFileBytes); err != nil {
 			return nil, err
 		} else if sm3.Sum(content) != f.Digest {
 			return nil, fileChangedError(coveredPath)
@@ -246,7 +247,7 @@ func (v *Verifier) storeSerials(serials []fileSerial) error {
 }
 
 func readSerials(path string) (s serialState, err error) {
-	text, err := readFileLimited(path)
+	text, err := userfile.Read(path, maxFileBytes)
 	if err != nil {
 		return s, err
 	}

@@ -2,14 +2,14 @@ package tlcpcert
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 const maxFileBytes = 256 << 10 // about 1,900 revoked keys
@@ -81,13 +81,7 @@ func ParseTrustStore(text []byte) (store TrustStore, err error) {
 }
 
 func readVerifiedTrustStore(path string, fileVerifier *signedfile.Verifier) (store TrustStore, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return store, err
-	}
-	defer file.Close()
-
-	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	data, err := userfile.Read(path, maxFileBytes)
 	if err != nil {
 		return store, err
 	}
@@ -96,7 +90,7 @@ func readVerifiedTrustStore(path string, fileVerifier *signedfile.Verifier) (sto
 		return store, err
 	}
 
-	if store, err = ParseTrustStore(data); err != nil {
+	if store, err = ParseTrustStore(charset.DecodeBOM(data)); err != nil {
 		return store, fmt.Errorf("reading %s: %w", path, err)
 	}
 

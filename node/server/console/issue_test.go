@@ -313,9 +313,9 @@ func (o *issueOffice) uploadInvalidRows() {
 // resumeInterruptedUpload cuts one officer off in the second of three batches. A colleague finishes the file,
 // and then the first goes on too.
 func (o *issueOffice) resumeInterruptedUpload() {
-	text := []byte("handle,status\n")
+	text := []byte("暂扣名单\n序号,handle,status\n")
 	for i := range 8200 {
-		text = fmt.Appendf(text, "%032x,暂扣\n", 100+i)
+		text = fmt.Appendf(text, "%d,%032x,暂扣\n", i+1, 100+i)
 	}
 
 	li := o.li
@@ -327,6 +327,7 @@ func (o *issueOffice) resumeInterruptedUpload() {
 		p.Fill("#confirm", "8,200")
 	}
 
+	li.WaitForText("main", "未读取的列：序号")
 	li.AssertScreenAccessibleAndErrorFree("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
 	li.Press("向全国发布")

@@ -25,8 +25,9 @@ const (
 	// An office leaves room for one file from elsewhere for every so many that it awaits from one province.
 	fetchesPerSparePlace = 7
 
-	// maxFileWait is the longest time that a request waits before its file is fetched.
-	maxFileWait = 4 * time.Second
+	// maxFileWait is the longest time that a request waits before its file is fetched. A hall's clerks ask at once,
+	// and their files come from a slow store in several rounds. The wait leaves 15 s of the query's time.
+	maxFileWait = 10 * time.Second
 )
 
 // fetchLimits bounds the files that have been requested but have not arrived. Each store takes the
@@ -160,7 +161,7 @@ type fetchedFile struct {
 }
 
 // FetchFile calls fetch if the node has room for a licence file, and reports whether it did. It
-// may first wait up to 4 s for other fetches. office is the requester. fetch returns the file's
+// may first wait up to 10 s for other fetches. office is the requester. fetch returns the file's
 // size in bytes, or zero if it got none.
 //
 // The file is charged to Shared.FileQuota until the handler returns, and Write sends it without an

@@ -115,6 +115,30 @@ func TestBatchOfFilesWaitsForRoom(t *testing.T) {
 	})
 }
 
+// An office gets 14 files from one province at once, so these clerks need three rounds.
+func TestHallGetsSmallFilesFromASlowStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quota := NewFileQuota(sharedFileBytes, maxFileBytes)
+		fetch := func() int {
+			time.Sleep(3 * time.Second)
+			return 20_000
+		}
+
+		var requests sync.WaitGroup
+		for clerk := range 40 {
+			requests.Go(func() {
+				if c := fetchUnread(t.Context(), quota, "store", "hall", fetch); c != nil {
+					c.releaseFile()
+				} else {
+					t.Errorf("clerk %d has found no room", clerk)
+				}
+			})
+		}
+
+		requests.Wait()
+	})
+}
+
 func TestHangingStoreLeavesRoomForOtherStores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quota := NewFileQuota(sharedFileBytes, maxFileBytes)

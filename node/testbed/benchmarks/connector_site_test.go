@@ -86,7 +86,7 @@ func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
 		program:     plan.Binary,
 		homeNode:    f.Clusters[0].Nodes[0],
 		authorities: []*trusttest.Authority{owner},
-		syncArgs:    []string{"--query", "SELECT identifier, status, changed FROM licences"},
+		syncArgs:    []string{writeQuery(tb, "SELECT identifier, status, changed FROM licences")},
 	}
 
 	s.addTokens(tb)
@@ -364,4 +364,14 @@ func TestMissingEventsAreNoticed(t *testing.T) {
 	if err := s.checkEventCount(t.Context(), 1); !errors.Is(err, errWrongResult) {
 		t.Errorf("checkEventCount(1) of an empty log = %v, want %v", err, errWrongResult)
 	}
+}
+
+// writeQuery returns the path of a new file with a query.
+func writeQuery(tb testing.TB, query string) string {
+	path := filepath.Join(tb.TempDir(), "licences.sql")
+	if err := os.WriteFile(path, []byte(query), 0o600); err != nil {
+		tb.Fatal(err)
+	}
+
+	return path
 }

@@ -92,7 +92,7 @@ func startStoreSite(b *testing.B, authorityCount, rowCount int) *connectorSite {
 	}
 
 	s.addTokens(b)
-	s.syncArgs = []string{"--query", "SELECT * FROM licences", "--profiles", s.writeProfiles(b)}
+	s.syncArgs = []string{writeQuery(b, "SELECT * FROM licences"), "--profiles", s.writeProfiles(b)}
 	s.publishAuthorities(b)
 	s.createTable(b, rowCount)
 	return s

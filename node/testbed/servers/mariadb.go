@@ -18,7 +18,10 @@ const mariaDBInitSQL = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' 
 	"';\nGRANT ALL ON *.* TO hutong@'127.0.0.1';\n"
 
 // StartMariaDB starts MariaDB. It does not sync its files at a commit.
-func StartMariaDB(ctx context.Context) (*Database, error) {
+func StartMariaDB(ctx context.Context) (*Database, error) { return StartMariaDBWithOptions(ctx) }
+
+// StartMariaDBWithOptions is like StartMariaDB. The options override the server's usual ones.
+func StartMariaDBWithOptions(ctx context.Context, options ...string) (*Database, error) {
 	installProgram, installErr := findProgram("mariadb-install-db", "mariadb-server")
 	program, err := findProgram("mariadbd", "mariadb-server")
 	if err = errors.Join(installErr, err); err != nil {
@@ -52,6 +55,7 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 			"--socket="+filepath.Join(dir, "socket"), "--character-set-server=utf8mb4", "--default-time-zone=+08:00",
 			"--init-file="+initFile)...,
 	)
+	serverCmd.Args = append(serverCmd.Args, options...)
 	err = errors.Join(
 		os.WriteFile(initFile, []byte(mariaDBInitSQL), 0o644),
 		dropRootPrivileges(dir, initCmd, serverCmd),

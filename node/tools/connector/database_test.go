@@ -42,6 +42,7 @@ func TestDatabases(t *testing.T) {
 				"a restored table reinstates nothing":          testRestoredTable,
 				"a restore without change times is held":       testRestoreWithoutTimes,
 				"times with and without a zone agree":          testTimeZones,
+				"a comment may follow the semicolon":           testTrailingComment,
 				"bad queries fail and hide the password":       testBadQueries,
 				"two connectors send each event once":          testConcurrentConnectors,
 				"a respelled duplicate lifts no suspension":    testDifferentSpellings,
@@ -337,6 +338,12 @@ func testTimeZones(o *office) {
 			o.Errorf("effective = %s, want 2024-01-01T00:00:00Z", got)
 		}
 	})
+}
+
+func testTrailingComment(o *office) {
+	o.database.Query += "-- 全部证照\n-- SELECT 1;\n"
+	o.updateStatus("吊销", "n = 0")
+	o.assertPassSends(1)
 }
 
 func testBadQueries(o *office) {

@@ -140,7 +140,7 @@ func testPrivateCA(o *office) {
 		Bytes: must(x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey)),
 	})
 	file := filepath.Join(o.TempDir(), "ca.pem")
-	must(0, os.WriteFile(file, certificate, 0o600))
+	must(0, os.WriteFile(file, append([]byte("\ufeff"), certificate...), 0o600)) // as Notepad saves it
 	o.database.Address += "?sslrootcert=" + file
 	if _, err := o.runPass(); err == nil || !strings.Contains(strings.ToLower(err.Error()), "tls") {
 		o.Fatalf("RunPass() with a server without TLS = %v, want an error about TLS", err)

@@ -83,6 +83,7 @@ func TestJDBC(t *testing.T) {
 
 			if name == "PostgreSQL" { // Derby has no type with a zone, and the last three do not depend on the driver
 				run("times with and without a zone agree", testTimeZones)
+				run("either midnight stands for the last day", testZonedLastDay)
 				run("a poll finds a time with a zone", testZonedColumnInPolls)
 				run("an abandoned read leaves no session", testAbandonedRead)
 				run("a frozen reader is replaced", testFrozenReader)
@@ -188,12 +189,26 @@ func testZonedColumnInPolls(o *office) {
 
 	fields := must(readRows(o.Context(), db, time.Time{}))[0].Fields
 	got := []string{fields[source.ColumnChangedAt], fields[source.ColumnEffective], fields[source.ColumnExpires]}
-	if want := []string{"2025-07-01 08:00:00.0", "2025-01-01 07:00:00.0", "infinity"}; !slices.Equal(got, want) {
+	if want := []string{"2025-07-01 12:00:00+00", "2025-01-01 12:00:00+00", "infinity"}; !slices.Equal(got, want) {
 		o.Errorf("times = %q, want %q", got, want)
 	}
 
 	o.assertPollFinds(db, "2025-07-01T12:00:00Z", 1)
 	o.assertPollFinds(db, "2025-07-01T12:00:01Z", 0)
+}
+
+func testZonedLastDay(o *office) {
+	o.execSQL("ALTER TABLE $T ADD jzrq timestamptz DEFAULT '2090-06-30 00:00+00'")
+	o.execSQL("UPDATE $T SET jzrq = '2090-06-30 00:00+08' WHERE n = 1")
+	o.execSQL("UPDATE $T SET jzrq = '2090-06-30 17:30+08' WHERE n = 2")
+	o.database.Query = "SELECT id AS identifier, zt AS status, jzrq AS expires FROM " + o.table
+	must(o.runPass())
+	for n, want := range []string{"2090-06-30T15:59:59Z", "2090-06-30T15:59:59Z", "2090-06-30T09:30:00Z"} {
+		got := o.loggedState(statuslog.KindCredential, o.lookUpSubject(o.licenceID(n))).Expires
+		if got.String() != want {
+			o.Errorf("expiry of licence %d = %s, want %s", n, got, want)
+		}
+	}
 }
 
 func testDateColumns(o *office) {
@@ -346,7 +361,7 @@ func testOrphanedReader(o *office, program string) {
 	cmd := exec.Command(
 		program, "issuer", "sync", "--once", "--node", o.node.BaseURL(), "--state", o.cfg.StateDir,
 		"--jdbc", o.database.ClassPath,
-		"--query", "SELECT id AS identifier, zt AS status FROM "+o.table+" WHERE pg_sleep(600) IS NULL",
+		o.writeQuery("SELECT id AS identifier, zt AS status FROM "+o.table+" WHERE pg_sleep(600) IS NULL"),
 	)
 	cmd.Env = append(os.Environ(), "JAVA_TOOL_OPTIONS=", "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
 	must(0, cmd.Start())
@@ -381,7 +396,7 @@ func testH2(t *testing.T, readerJar string) {
 		Address:   "jdbc:h2:mem:;MODE=Oracle;TRACE_LEVEL_SYSTEM_OUT=3;PASSWORD=" + servers.DatabasePassword,
 		ClassPath: tier.RequireTool(t, "/usr/share/java/h2.jar") + ":" + readerJar,
 		Query: `SELECT 'a"\' || CHR(10) || '𠮷' AS 证照标识, 1 AS status, CAST(NULL AS DATE) AS expires, ` +
-			`TIMESTAMP WITH TIME ZONE '2025-07-01 12:00:00+00' AS effective, ` +
+			`TIMESTAMP WITH TIME ZONE '2025-07-01 12:00:00+05:30' AS effective, ` +
 			`CAST(TIMESTAMP '2025-07-01 12:00:00' AS DATE) AS changed FROM DUAL`,
 	}
 	db := must(source.NewDatabase(cfg))
@@ -390,7 +405,7 @@ func testH2(t *testing.T, readerJar string) {
 	var want source.Row
 	want.Fields[source.ColumnIdentifier] = "a\"\\\n𠮷"
 	want.Fields[source.ColumnStatus] = "1"
-	want.Fields[source.ColumnEffective] = "2025-07-01 20:00:00.0"
+	want.Fields[source.ColumnEffective] = "2025-07-01 12:00:00+0530"
 	want.Fields[source.ColumnChangedAt] = "2025-07-01 12:00:00.0"
 	for _, since := range []time.Time{{}, time.Date(2025, 7, 1, 4, 0, 0, 0, time.UTC)} {
 		rows, err := readRows(t.Context(), db, since)

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
@@ -107,11 +107,17 @@ func (p *rowParser) wouldNodeAccept(r rules.Row) bool {
 
 // parseStatus converts a status word. It accepts the codes of certState only if no mapping is
 // configured, because another system may give the same digits different meanings.
-func parseStatus(statusByWord map[string]statuslog.Status, word string) (statuslog.Status, bool) {
+func parseStatus(statusByWord map[string]statuslog.Status, cell string) (statuslog.Status, bool) {
+	if s, mapped := statusByWord[cell]; mapped {
+		return s, true
+	}
+
+	word := sheet.Compact(cell)
 	if s, mapped := statusByWord[word]; mapped {
 		return s, true
 	}
 
+	word = strings.ToLower(word)
 	if word == "正常" {
 		return statuslog.StatusValid, true
 	}
@@ -147,9 +153,9 @@ func (p *rowParser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
 			return err
 		}
 	case fields[source.ColumnHandle] != "":
-		subject, _ = route.SubjectFromHandle(normaliseText(r.Name)) // zero after an error
+		subject, _ = route.SubjectFromHandle(sheet.Compact(r.Name)) // zero after an error
 	default:
-		err := subject.UnmarshalText([]byte(strings.ToLower(normaliseText(fields[source.ColumnSubject]))))
+		err := subject.UnmarshalText([]byte(sheet.Word(fields[source.ColumnSubject])))
 		if err != nil {
 			subject = trust.Subject{}
 		}
@@ -175,27 +181,11 @@ func markUnnamed(r *rules.Row, sourceRow *source.Row) {
 	r.Flaw = cmp.Or(r.Flaw, rules.ProblemNoLicence)
 }
 
-// normaliseText removes white space and invisible characters, and replaces full-width forms by
-// ASCII. No identifier or handle has any of them.
-func normaliseText(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case ' ' < r && r <= '~':
-		case '！' <= r && r <= '～':
-			return r - '！' + '!'
-		case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
-			return -1
-		}
-
-		return r
-	}, text)
-}
-
 // isPrintedNumber reports whether a value in the identifier column is really a 证照编号. Even a 证照标识
 // that breaks the standard has dots between its parts.
 func isPrintedNumber(text string) bool {
 	name, isVerbatim := strings.CutPrefix(text, identifier.VerbatimPrefix)
-	name = normaliseText(name)
+	name = sheet.Compact(name)
 	if sheet.IsRoundedNumber(name) { // its dot is a decimal point, and no credential carries it
 		return true
 	}
@@ -203,26 +193,10 @@ func isPrintedNumber(text string) bool {
 	return text != "" && !isVerbatim && !strings.Contains(name, ".")
 }
 
-// parseIdentifier parses a cell as a 证照标识, if necessary after normaliseText. name is the text that it
-// has parsed, or else the cell.
-func parseIdentifier(cell string) (_ identifier.Licence, name string, isParsed bool) {
-	licence, _, err := identifier.ParseLicence(identifier.Canonical(cell))
-	if err == nil {
-		return licence, cell, true
-	}
-
-	name = normaliseText(cell)
-	if normalisedLicence, _, err := identifier.ParseLicence(identifier.Canonical(name)); err == nil {
-		return normalisedLicence, name, true
-	}
-
-	return licence, cell, false
-}
-
 // resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows
 // "Several keys" in docs/formats/writers.md.
 func (p *rowParser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
-	licence, name, isParsed := parseIdentifier(r.Name)
+	licence, name, isParsed := statustable.ParseIdentifier(r.Name)
 	r.Name = name
 
 	bareName, isVerbatim := strings.CutPrefix(r.Name, identifier.VerbatimPrefix)
@@ -271,7 +245,7 @@ func (p *rowParser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 }
 
 func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
-	effectiveAt, err := statement.ParseTime(sourceRow.Fields[source.ColumnEffective], p.zone)
+	effectiveAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnEffective]), p.zone)
 	if err != nil { // the status may not be due yet, and the table could not undo a final one
 		r.HasBadEffective = true
 		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
@@ -286,7 +260,7 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 	}
 
 	isLicenceOrFile := !r.IsUnnamed() && !r.IsLicenceKey()
-	switch expires, err := statement.ParseExpiry(sourceRow.Fields[source.ColumnExpires], p.zone); {
+	switch expires, err := statement.ParseExpiry(sheet.Fold(sourceRow.Fields[source.ColumnExpires]), p.zone); {
 	case errors.Is(err, statement.ErrNoExpiry):
 	case err != nil:
 		r.HasBadExpires = isLicenceOrFile && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
@@ -307,7 +281,7 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.Flaw = max(r.Flaw, rules.ProblemFuture)
 	}
 
-	switch changedAt, err := statement.ParseTime(sourceRow.Fields[source.ColumnChangedAt], p.zone); {
+	switch changedAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnChangedAt]), p.zone); {
 	case err != nil, changedAt.After(maxTime):
 		r.HasBadChanged = true
 		r.StatusChangedAt = rules.UnknownChangeTime

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -116,13 +118,13 @@ func (r *router) route(ctx context.Context, row *source.Row) error {
 // status, and after a merger the column often names the successor. That holds even if the issuer is not
 // connected. Its row would be of no use to the column's authority.
 func (r *router) findOwner(ctx context.Context, row *source.Row) (string, error) {
-	column := strings.ToUpper(normaliseText(row.Fields[source.ColumnAuthority]))
+	column := strings.ToUpper(sheet.Compact(row.Fields[source.ColumnAuthority]))
 	cell := row.Fields[source.ColumnIdentifier]
 	if column != "" && issuerPart(cell) == column { // as in nearly every row; parsing would not change the result
 		return column, nil
 	}
 
-	licence, _, isParsed := parseIdentifier(cell)
+	licence, _, isParsed := statustable.ParseIdentifier(cell)
 	if !isParsed {
 		return column, nil
 	}

@@ -17,8 +17,10 @@ const failureMessage = "cannot keep the status log up to date"
 // even in the first pass, and no issuer heartbeat is sent while they last.
 //
 // For a store, Run ends only if such a failure concerns every authority. Its passes do not wait for a
-// comparison or for a busy authority.
-func (c *Connector) Run(ctx context.Context) error {
+// comparison or for a busy authority. A failed write to the database in the state directory always ends Run.
+func (c *Connector) Run(ctx context.Context) error { return c.db.failure.guard(ctx, c.run) }
+
+func (c *Connector) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	c.skipsBusyTenants = c.isStore()
 	c.isService = true

@@ -20,7 +20,7 @@ func TestOpenDatabaseRemovesOnlyItsOwnLeftovers(t *testing.T) {
 	trusttest.Must(0, os.MkdirAll(leftover, 0o700))
 	trusttest.Must(0, os.MkdirAll(unrelated, 0o700))
 
-	db := trusttest.Must(openDatabase(filepath.Dir(leftover)))
+	db := trusttest.Must(openDatabase(filepath.Dir(leftover), newStateFailure("")))
 	trusttest.Must(0, db.Close())
 
 	if _, err := os.Stat(leftover); !errors.Is(err, fs.ErrNotExist) {

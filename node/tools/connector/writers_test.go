@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -70,7 +71,7 @@ func testKilledConnector(o *office, program string) {
 	run := func(kill func(*os.Process)) ([]byte, error) {
 		cmd := exec.Command(
 			program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.StateDir,
-			"--query", o.database.Query, "--limit", "100000",
+			o.writeQuery(o.database.Query), "--limit", "100000",
 		)
 		var output strings.Builder
 		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
@@ -179,4 +180,11 @@ func testSecondOfficer(o *office) {
 	if o.fetchProfile().Overdue {
 		o.Error("the connector has sent no heartbeat")
 	}
+}
+
+// writeQuery returns the path of a new file with a query.
+func (o *office) writeQuery(query string) string {
+	path := filepath.Join(o.TempDir(), "licences.sql")
+	must(0, os.WriteFile(path, []byte(query), 0o600))
+	return path
 }

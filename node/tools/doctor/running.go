@@ -16,9 +16,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/tasks"
@@ -141,7 +141,7 @@ func NewNodeClient(cfg *config.Config, address string, clientConfig connect.Conf
 		return connect.NewClient("http://"+address, clientConfig)
 	}
 
-	leaf, err := keydir.ParseFile(cfg.API.TLS.CertificateFile, firstCertificate)
+	leaf, err := userfile.Parse(cfg.API.TLS.CertificateFile, userfile.MaxSmallBytes, firstCertificate)
 	if err != nil {
 		return nil, err
 	}

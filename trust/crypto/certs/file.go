@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // A fileForm is the encoding of a certificate or CRL file. It does not affect the parsed result.
@@ -22,7 +23,7 @@ const (
 // detectFileForm detects DER, base64 of DER, and PEM with surrounding text. Text may start with a
 // byte order mark. It returns the DER or the PEM text, or data unchanged if the form is unknown.
 func detectFileForm(data []byte) ([]byte, fileForm) {
-	text := bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
+	text := charset.DecodeBOM(data)
 	switch {
 	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // text never starts like this
 		return data, formDER

@@ -2,8 +2,8 @@
 // instead of UTF-8. Guess determines the encoding of a file that declares none.
 //
 // A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes make
-// decoding fail and are never replaced, because a replacement character would silently turn a name
-// or an identifier into a different one.
+// decoding fail, because a replacement character would silently turn a name or an identifier into a
+// different one. Only a file in UTF-16 gets such characters; see NewBOMReader.
 package charset
 
 import (

@@ -46,8 +46,8 @@ type Encrypter struct {
 	encryptFuncsByPath sync.Map               // the values are of type func() ([]byte, error)
 }
 
-// NewNodeEncrypter returns the Encrypter that all nodes share.
-func NewNodeEncrypter(keyDirProtector keyfile.Protector, cluster trust.Digest) *Encrypter {
+// NewNodeEncrypter returns the Encrypter that all nodes share. keyDirPassphrase is for DerivePassphrase.
+func NewNodeEncrypter(keyDirProtector keyfile.Protector, keyDirPassphrase []byte, cluster trust.Digest) *Encrypter {
 	return &Encrypter{
 		keyDirProtector: keyDirProtector,
 		Passphrase: sync.OnceValues(func() (string, error) {
@@ -55,7 +55,7 @@ func NewNodeEncrypter(keyDirProtector keyfile.Protector, cluster trust.Digest) *
 				return "", nil
 			}
 
-			return DerivePassphrase(keyDirProtector.Passphrase, cluster)
+			return DerivePassphrase(keyDirPassphrase, cluster)
 		}),
 	}
 }

@@ -39,7 +39,7 @@ func TestWhichFilesAreSecret(t *testing.T) {
 func TestNodesOpenSecretsOnlyWithTheBundlePassphrase(t *testing.T) {
 	dir := t.TempDir()
 	keyDirProtector := quickProtector("the key directory's")
-	encrypter := NewNodeEncrypter(keyDirProtector, trust.Digest{1})
+	encrypter := NewNodeEncrypter(keyDirProtector, keyDirProtector.Passphrase, trust.Digest{1})
 	writeFile(t, "password", dir, "crl-proxy.secret")
 	encrypted := trusttest.Must(encrypter.Encrypt(filepath.Join(dir, "crl-proxy.secret"), []byte("password")))
 
@@ -59,7 +59,7 @@ func TestNodesOpenSecretsOnlyWithTheBundlePassphrase(t *testing.T) {
 
 func TestKeyServerReplacesThePassphrase(t *testing.T) {
 	protector := keyfile.Protector{KeyServer: keyclient.New(keyclient.Config{Socket: "unused"})}
-	encrypter := NewNodeEncrypter(protector, trust.Digest{1})
+	encrypter := NewNodeEncrypter(protector, protector.Passphrase, trust.Digest{1})
 	if got := trusttest.Must(encrypter.Passphrase()); got != "" {
 		t.Errorf("Passphrase() = %q, want none", got)
 	}

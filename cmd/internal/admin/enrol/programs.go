@@ -72,14 +72,13 @@ func ReadProgramSheet(path string, file []byte) (*ProgramSheet, error) {
 
 // readAuthority does not quote the cell in its error, because a misplaced cell may be personal data.
 func readAuthority(record sheet.Row) (string, error) {
-	// Among thousands of genuine codes, a few end in zeros as if they had been rounded. A rounded code
-	// that has the right check character by chance belongs to no listed authority.
-	if authority := strings.ToUpper(record.Text("authority")); review.IsCreditCode(authority) {
-		return authority, nil
+	codes, err := record.Codes("authority")
+	if err != nil {
+		return "", err
 	}
 
-	if _, err := record.Codes("authority"); err != nil {
-		return "", err
+	if authority := strings.ToUpper(strings.Join(codes, " ")); review.IsCreditCode(authority) {
+		return authority, nil
 	}
 
 	return "", errors.New("column authority: the cell is not a 统一社会信用代码")

@@ -17,7 +17,11 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
+
+// MaxSheetBytes is the size limit of a spreadsheet, which has a certificate for each anchor of a trust list.
+const MaxSheetBytes = list.MaxBytes
 
 // readCSV returns the rows below the header, with the columns that an import reads.
 func readCSV(file []byte) ([]sheet.Row, error) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -183,11 +183,20 @@ func isPrivateKey(path string, file []byte) bool {
 		bytes.Contains(file, []byte("PRIVATE KEY-----"))
 }
 
+// explainUnreadable returns why a file is skipped, without its name, so that files with one reason form a group.
+func explainUnreadable(err error) phrase.Text {
+	if tooLarge, ok := errors.AsType[*userfile.TooLargeError](err); ok {
+		return phrase.New("the file exceeds %d bytes", tooLarge.Limit)
+	}
+
+	return phrase.New("the file cannot be read")
+}
+
 // readCertificates returns the certificates in a file, or the reason why the file is skipped.
 func readCertificates(path string) ([]*certs.Certificate, phrase.Text) {
-	file, err := keydir.ReadFile(path)
+	file, err := userfile.Read(path, userfile.MaxSmallBytes)
 	if err != nil {
-		return nil, phrase.New("the file cannot be read")
+		return nil, explainUnreadable(err)
 	}
 
 	if isPrivateKey(path, file) {
@@ -204,9 +213,9 @@ func readCertificates(path string) ([]*certs.Certificate, phrase.Text) {
 
 // readSample returns the licence in a file, or the reason why the file does not count as a sample.
 func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget.Budget) (*sample, phrase.Text) {
-	file, err := keydir.ReadFile(path)
+	file, err := userfile.Read(path, formats.MaxFileSize)
 	if err != nil {
-		return nil, phrase.New("the file cannot be read")
+		return nil, explainUnreadable(err)
 	}
 
 	cred, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), workBudget)

@@ -48,6 +48,7 @@ func TestWhyAFileIsSkipped(t *testing.T) {
 		{"sha1.pdf", pdfSignedWithSHA1, "not accepted"},
 		{"anonymous.pdf", pdfSignedWith(ofdtest.Value{NoCertificate: true}), "a form that is not accepted"},
 		{"corrupt.cer", []byte("text"), "no readable certificate"},
+		{"large.cer", make([]byte, 4<<20+1), "exceeds 4194304 bytes"},
 		{"key.pem", []byte("-----BEGIN PRIVATE KEY-----"), "contains a private key"},
 		{"seal.PFX", []byte("binary"), "contains a private key"},
 		{"stranger.csv", []byte("consent\nyes\n"), "not a signed credential"},

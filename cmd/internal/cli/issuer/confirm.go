@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/tools/connector"
 )
 
@@ -91,7 +92,7 @@ const maxSheetRows = 100_000
 // confirmSheet confirms the lines of a store's spreadsheet that have consent. A line that cannot be confirmed
 // does not hold back the others.
 func confirmSheet(c *cobra.Command, path string, stateDirs []string) error {
-	content, err := os.ReadFile(path)
+	content, err := userfile.Read(path, userfile.MaxSheetBytes)
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func confirmRow(row sheet.Row, stateDirs []string) (isConfirmed bool, _ error) {
 		return false, nil
 	}
 
-	code := row.Text(codeColumn.NameEN)
+	code := row.Word(codeColumn.NameEN)
 	if code == "" {
 		return false, errors.New("this line has nothing to confirm")
 	}
@@ -154,7 +155,7 @@ func confirmRow(row sheet.Row, stateDirs []string) (isConfirmed bool, _ error) {
 	// A spreadsheet program drops the leading zeros of a code that looks like a number.
 	code = strings.Repeat("0", max(minCodeLength-len(code), 0)) + code
 	for _, stateDir := range stateDirs {
-		dir := connector.AuthorityDir(stateDir, filepath.Base(row.Text(authorityColumn.NameEN)))
+		dir := connector.AuthorityDir(stateDir, filepath.Base(strings.ToUpper(row.Word(authorityColumn.NameEN))))
 		if connector.HasHold(dir, code) {
 			return true, connector.ConfirmHold(dir, code)
 		}

@@ -3,7 +3,6 @@ package issuer
 import (
 	"cmp"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -12,10 +11,11 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -58,7 +58,7 @@ func newCopyCommand() *cobra.Command {
 			return err
 		}
 
-		original, err := os.ReadFile(args[0])
+		original, err := userfile.Read(args[0], formats.MaxFileSize)
 		if err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (f sealerFiles) loadSealer(c *cobra.Command) (sealer copies.Sealer, err err
 	}
 
 	if f.certFile != "" {
-		chain, err := keydir.ParseFile(f.certFile, certs.ParseFile)
+		chain, err := userfile.Parse(f.certFile, userfile.MaxSmallBytes, certs.ParseFile)
 		if err != nil {
 			return sealer, err
 		}
@@ -145,13 +145,13 @@ func (f sealerFiles) loadSealer(c *cobra.Command) (sealer copies.Sealer, err err
 	}
 
 	if f.originalSignersFile != "" {
-		if sealer.OriginalSigners, err = keydir.ParseFile(f.originalSignersFile, certs.ParseFile); err != nil {
+		if sealer.OriginalSigners, err = userfile.Parse(f.originalSignersFile, userfile.MaxSmallBytes, certs.ParseFile); err != nil {
 			return sealer, err
 		}
 	}
 
 	if f.sealFile != "" {
-		sealer.Seal, err = os.ReadFile(f.sealFile)
+		sealer.Seal, err = userfile.Read(f.sealFile, userfile.MaxSmallBytes)
 	}
 
 	return sealer, err

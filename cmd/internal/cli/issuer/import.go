@@ -3,8 +3,6 @@ package issuer
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -53,15 +51,17 @@ an interruption or with a longer list.`
 		for i, file := range files { // read all files before the first import
 			content, err := readImportFile(file)
 			switch {
+			case errors.As(err, new(*userfile.TooLargeError)):
+				return trust.Refuse(trust.TooLarge, "%v", err)
 			case err != nil:
 				return fmt.Errorf("%s: %w", file, err)
 			case content.crl != nil:
 				crls[i] = content.crl
 			case len(files) > 1:
 				return fmt.Errorf("%s is not a CRL, so it must be imported on its own", file)
-			case content.statusRows != nil:
+			case content.statuses != nil:
 				importer := statusImporter{sender: s, cmd: c, flags: flags}
-				return importer.run(content.statusRows)
+				return importer.run(content.statuses)
 			default:
 				return s.importSeals(c, content.seals, flags.assumeYes)
 			}
@@ -167,14 +167,14 @@ func importCRL(c *cobra.Command, nodeClient *client.Client, token string, crl *c
 
 // importContent is the content of a file to import. At most one field is set.
 type importContent struct {
-	crl        *certs.CRL
-	seals      []authority.EndedSeal
-	statusRows []*statustable.Row
+	crl      *certs.CRL
+	seals    []authority.EndedSeal
+	statuses *statustable.Table
 }
 
 // readImportFile reads a file, and detects its type from the content.
 func readImportFile(file string) (content importContent, _ error) {
-	data, err := readFileUpTo(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
+	data, err := userfile.Read(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
 	if err != nil {
 		return content, err
 	}
@@ -189,39 +189,15 @@ func readImportFile(file string) (content importContent, _ error) {
 		return content, err
 	}
 
-	if _, err := sheet.ReadHeader(data); errors.Is(err, sheet.ErrWorkbook) {
-		return content, trust.Refuse(trust.Malformed, "%v", err)
+	if authority.IsSealList(data) {
+		content.seals, err = authority.ReadSealList(data)
+		return content, err
 	}
 
-	content.seals, err = authority.ReadSealList(data)
-	if err == nil {
-		return content, nil
+	content.statuses, err = statustable.Read(data)
+	if errors.Is(err, statustable.ErrNoStatusColumn) {
+		return content, trust.Refuse(trust.Malformed, "the file is not a CRL, and no row has the heading status (状态), or sealCode for a list of seals")
 	}
 
-	if !sheet.HasColumn(data, statustable.Status) {
-		return content, fmt.Errorf("the file is not a CSV file with a status column, a CRL or a list of seals: %w", err)
-	}
-
-	content.statusRows, err = statustable.Read(data)
 	return content, err
-}
-
-// readFileUpTo reads a file of at most limit bytes.
-func readFileUpTo(file string, limit int64) ([]byte, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err != nil {
-		return data, err
-	}
-
-	if int64(len(data)) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "%s exceeds %d bytes", file, limit)
-	}
-
-	return data, nil
 }

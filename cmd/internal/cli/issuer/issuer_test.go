@@ -204,7 +204,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 		reusesState  = "\nstate directory"
 	)
 	for _, args := range []string{
-		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv --whole",
+		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.csv --whole",
 	} {
 		d.runAndExpect("sync "+args, cli.ExitCouldNotRun, createsState)
 		d.runAndExpect("sync "+args, cli.ExitCouldNotRun, reusesState)
@@ -231,7 +231,7 @@ func TestImportTellsCRLsFromSeals(t *testing.T) {
 	d.writeFile("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
 	d.writeFile("other.csv", "a,b\n1,2\n")
 	d.writeFile("cut.crl", "\x30\x82\x01\x00")
-	d.runAndExpect("import other.csv", cli.ExitRefused, "not a CSV file with a status column, a CRL or a list of seals")
+	d.runAndExpect("import other.csv", cli.ExitRefused, "not a CRL, and no row has the heading status")
 	d.runAndExpect("import cut.crl", cli.ExitRefused, "CRL: ")
 	d.runAndExpect("import ended.csv ended.csv", cli.ExitCouldNotRun, "must be imported on its own")
 	d.runAndExpect("import ended.csv", cli.ExitCouldNotRun, "role sealMaker")

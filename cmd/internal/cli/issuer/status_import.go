@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -31,10 +32,11 @@ type statusImporter struct {
 
 // run checks all rows, asks for confirmation, and sends the rows that change something. A rejected
 // row does not hold back the others.
-func (im *statusImporter) run(table []*statustable.Row) error {
-	rows := make([]*statusimport.Row, len(table))
+func (im *statusImporter) run(table *statustable.Table) error {
+	printIgnoredColumns(im.notices, table.IgnoredColumns)
+	rows := make([]*statusimport.Row, len(table.Rows))
 	freeTextCount := 0
-	for i, row := range table {
+	for i, row := range table.Rows {
 		rows[i] = &statusimport.Row{Row: *row}
 		if row.HadFreeText {
 			freeTextCount++
@@ -88,6 +90,12 @@ func (im *statusImporter) run(table []*statustable.Row) error {
 	}
 
 	return sendErr
+}
+
+func printIgnoredColumns(w i18n.Printer, headings []string) {
+	if len(headings) > 0 {
+		w.Printf("columns not read: %s\n", i18n.Printable(strings.Join(headings, " ")))
+	}
 }
 
 func (im *statusImporter) printRejection(row *statusimport.Row) {

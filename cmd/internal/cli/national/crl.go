@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -25,7 +25,7 @@ type importCRLOutput struct {
 func newRootCRLAction(ws *workspace) action {
 	c := ws.cmd
 	return action{"crl", 1, 1, "", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
-		crl, err := keydir.ParseFile(args[0], parseCRL)
+		crl, err := userfile.Parse(args[0], 2*certs.MaxCRLSize, parseCRL)
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -64,7 +64,7 @@ func newInitCommand() *cobra.Command {
 		}
 
 		for _, file := range args[1:] {
-			key, err := keydir.ParseFile(file, coordinator.ReadSignerRequest)
+			key, err := userfile.Parse(file, userfile.MaxSmallBytes, coordinator.ReadSignerRequest)
 			if err != nil {
 				return err
 			}

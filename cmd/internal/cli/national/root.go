@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -93,7 +94,7 @@ func printRoots(w i18n.Printer, roots []rootOutput) {
 
 func readRoots(files []string, parse func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
 	for _, file := range files {
-		fileRoots, err := keydir.ParseFile(file, parse)
+		fileRoots, err := userfile.Parse(file, userfile.MaxSmallBytes, parse)
 		if err != nil {
 			return nil, err
 		}
@@ -263,7 +264,7 @@ func findRoot(nationalList *national.Document, fileOrFingerprint string) (*certs
 		return coordinator.FindRoot(nationalList, fileOrFingerprint)
 	}
 
-	certificates, err := keydir.ParseFile(fileOrFingerprint, certs.ParseFile)
+	certificates, err := userfile.Parse(fileOrFingerprint, userfile.MaxSmallBytes, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/draft"
@@ -60,7 +60,7 @@ changes to those lists.`
 		case len(args) == 1 && *number > 0:
 			return errors.New("--number cannot be used with a file, which contains only one list; omit --number")
 		case len(args) == 1:
-			out.document, err = keydir.ParseFile(args[0], national.Read)
+			out.document, err = userfile.Parse(args[0], userfile.MaxSmallBytes, national.Read)
 		default:
 			err = ws.runInDir(func() error { return out.load(ws, *number) })
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -54,7 +55,7 @@ writes the next list to national.json, even if only its dates change.`
 			}
 
 			file = args[0]
-			if ls.listFromFile, err = keydir.ParseFile(file, national.Read); err != nil {
+			if ls.listFromFile, err = userfile.Parse(file, userfile.MaxSmallBytes, national.Read); err != nil {
 				return err
 			}
 		}
@@ -157,7 +158,7 @@ func (ls *listSigner) signFile(file, predecessorFile string) error {
 // the node. It returns nil if none of them has the list.
 func (ls *listSigner) findPredecessor(d *national.Document, file string) (*national.Document, error) {
 	if file != "" {
-		return keydir.ParseFile(file, national.Read)
+		return userfile.Parse(file, userfile.MaxSmallBytes, national.Read)
 	}
 
 	candidates := ls.signerKnownLists()

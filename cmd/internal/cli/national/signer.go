@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -38,7 +38,7 @@ func addSignerFlag(c *cobra.Command, keys *[]national.Key) {
 		"signer",
 		"signer.json of a signer who keeps their own key; may be repeated",
 		func(file string) error {
-			key, err := keydir.ParseFile(file, coordinator.ReadSignerRequest)
+			key, err := userfile.Parse(file, userfile.MaxSmallBytes, coordinator.ReadSignerRequest)
 			if err == nil {
 				*keys = append(*keys, key)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -90,7 +90,7 @@ func newTypeImportAction(ws *workspace) action {
 	c := ws.cmd
 	return action{"import", 1, 1, "", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 		oldCatalogue := coord.Draft.Catalogue
-		entries, err := keydir.ParseFile(args[0], func(file []byte) ([]national.CredentialType, error) {
+		entries, err := userfile.Parse(args[0], userfile.MaxSheetBytes, func(file []byte) ([]national.CredentialType, error) {
 			return coordinator.ReadCredentialTypes(file, oldCatalogue)
 		})
 		if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
@@ -235,7 +235,7 @@ published data from the other provinces.`
 		}
 
 		if *nationalListFile != "" {
-			if nationalList, err = keydir.ParseFile(*nationalListFile, national.Read); err != nil {
+			if nationalList, err = userfile.Parse(*nationalListFile, userfile.MaxSmallBytes, national.Read); err != nil {
 				return err
 			}
 		}

@@ -31,10 +31,18 @@ machine, and otherwise all nodes in the profile. The exit code is 1 if it finds 
 
 In a province's key directory, it also names the nodes that do not run their newest bundle.`
 	resolveConfigFile := cli.NodeDirFlags(c)
+	c.Flag("dir").Usage = "the node's directory, as an alternative to --config, or a province's key directory"
 	nodeclient.AddNodeFlag(c.Flags(), new(string),
 		"address of a node; may be repeated (default: the address in the configuration)")
 	return cli.SetAction(c, func([]string) error {
-		targets, err := doctorTargets(c, resolveConfigFile())
+		configFile, keyDir := resolveConfigFile(), "."
+		if dir := c.Flag("dir").Value.String(); dir != "" && province.IsKeyDir(dir) {
+			configFile, keyDir = "", dir // its profile names the nodes
+		} else if configFile == "" && !c.Flags().Changed("node") && os.Getenv(cli.NodeVariable) == "" {
+			configFile, _ = cli.FindConfigFile("") // if there is no configuration, the profile is used
+		}
+
+		targets, err := doctorTargets(c, configFile)
 		if err != nil {
 			return err
 		}
@@ -44,8 +52,8 @@ In a province's key directory, it also names the nodes that do not run their new
 			return err
 		}
 
-		if province.IsKeyDir(".") {
-			report.Findings = append(report.Findings, rollout.BundleTasks(".", report.States)...)
+		if province.IsKeyDir(keyDir) {
+			report.Findings = append(report.Findings, rollout.BundleTasks(keyDir, report.States)...)
 			tasks.Sort(report.Findings)
 		}
 
@@ -104,10 +112,6 @@ func printFindings(w i18n.Printer, report *doctor.Report) {
 
 func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {
 	hasNodeFlag := c.Flags().Changed("node")
-	if configFile == "" && !hasNodeFlag && os.Getenv(cli.NodeVariable) == "" {
-		configFile, _ = cli.FindConfigFile("") // if there is no configuration, the profile is used
-	}
-
 	nodes := []string{""}
 	if configFile == "" || hasNodeFlag {
 		var err error

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -137,7 +138,7 @@ func EvidenceCommand() *cobra.Command {
 // readPinnedList reads a national list and checks its own threshold and, if pin is not empty, its
 // digest.
 func readPinnedList(file, pin string) (*national.Document, error) {
-	nationalList, err := keydir.ParseFile(file, national.Read)
+	nationalList, err := userfile.Parse(file, userfile.MaxSmallBytes, national.Read)
 	if err != nil {
 		return nil, err
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -36,7 +36,7 @@ func isSpreadsheetName(name string) bool {
 // addOfficers grants access to all the officers in a spreadsheet or to none of them, and writes their
 // profiles into profileDir.
 func addOfficers(c *cobra.Command, p *province.Province, sheetPath, profileDir string) error {
-	content, err := keydir.ReadFile(sheetPath)
+	content, err := userfile.Read(sheetPath, userfile.MaxSheetBytes)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func createProfiles(c *cobra.Command, p *province.Province, dir string, principa
 }
 
 func readProgramSheet(path string) (*enrol.ProgramSheet, error) {
-	content, err := keydir.ReadFile(path)
+	content, err := userfile.Read(path, userfile.MaxSheetBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/province/menu"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -145,7 +146,7 @@ func (e *enrolCommand) printMenu(dialog *menu.Dialog) {
 
 // planFromSheet plans the import of all the rows that have consent. It fails if any of them is invalid.
 func (e *enrolCommand) planFromSheet(path string) (*province.ImportPlan, error) {
-	content, err := keydir.ReadFile(path)
+	content, err := userfile.Read(path, enrol.MaxSheetBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
@@ -69,7 +69,7 @@ func issueCertPairFromRequest(
 	requestFile string,
 	protector keyfile.Protector,
 ) error {
-	request, err := keydir.ParseFile(requestFile, tlcpcert.ParseRequest)
+	request, err := userfile.Parse(requestFile, userfile.MaxSmallBytes, tlcpcert.ParseRequest)
 	if err != nil {
 		return err
 	}

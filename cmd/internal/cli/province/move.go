@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -139,7 +139,7 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 			"the node is already in the federation of this national list; if it has just moved, run `hutong province publish`")
 	}
 
-	rawList, err := keydir.ReadFile(file)
+	rawList, err := userfile.ReadText(file)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -98,7 +99,7 @@ func readAssessorFiles(opts *assess.Options, auditKeysFile, checkpointFile, rele
 	}
 
 	if releaseKeyFile != "" {
-		opts.ReleaseKey, err = keydir.ParseFile(releaseKeyFile, release.ParseKey)
+		opts.ReleaseKey, err = userfile.Parse(releaseKeyFile, userfile.MaxSmallBytes, release.ParseKey)
 		if err != nil {
 			return err
 		}

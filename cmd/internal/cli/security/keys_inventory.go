@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -195,7 +196,7 @@ func newKeysDestroyCommand() *cobra.Command {
 		"Make a stopped key server permanently refuse to use a key")
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
-			if id, err = keydir.ParseFile(id, s.EnrolKey); err != nil {
+			if id, err = userfile.Parse(id, userfile.MaxSmallBytes, s.EnrolKey); err != nil {
 				return err
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -26,7 +26,7 @@ func VerifyReleaseCommand() *cobra.Command {
 	keyFile := cli.RequiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
 	programFile := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
 	return cli.SetAction(c, func(args []string) error {
-		key, err := keydir.ParseFile(*keyFile, release.ParseKey)
+		key, err := userfile.Parse(*keyFile, userfile.MaxSmallBytes, release.ParseKey)
 		if err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/subtle"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,10 +14,10 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/upstream"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/licenseapp"
 	"github.com/hutong-project/hutong/trust"
@@ -72,7 +71,7 @@ print personal data. The exit code is 1 if the adapter breaks a rule.`
 				return errors.New("--code-file requires --pattern")
 			}
 
-			if probe.Code, err = keydir.ReadFile(*codeFile); err != nil {
+			if probe.Code, err = userfile.ReadText(*codeFile); err != nil {
 				return err
 			}
 
@@ -108,12 +107,7 @@ func openAdapter(url, tokenFile, caFile string) (*upstream.Client, error) {
 		return store, nil
 	}
 
-	caPEM, err := keydir.ReadFile(caFile)
-	roots := x509.NewCertPool()
-	if err == nil && !roots.AppendCertsFromPEM(caPEM) {
-		err = errors.New("--ca: the file does not contain a certificate")
-	}
-
+	roots, err := userfile.ReadRoots(caFile)
 	store.UseRoots(roots)
 	return store, err
 }

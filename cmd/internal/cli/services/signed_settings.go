@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/userfile"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
@@ -112,7 +114,7 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 }
 
 func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
-	if s.Text, err = keydir.ReadFile(s.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if s.Text, err = userfile.Read(s.Path, config.MaxFileBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 

@@ -15,11 +15,13 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/query"
 )
 
@@ -98,8 +100,8 @@ func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error
 
 // loadTLSKeyPair is like tls.LoadX509KeyPair, but also accepts a key that a key server has wrapped.
 func loadTLSKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	chain, chainErr := keydir.ReadFile(certFile)
-	keyPEM, err := keydir.ReadFile(keyFile)
+	chain, chainErr := userfile.ReadText(certFile)
+	keyPEM, err := userfile.ReadText(keyFile)
 	if keyfile.ProtectionOf(keyPEM) == keyfile.ByKeyServer {
 		keyPEM, err = keyfile.LoadSecret(keyFile, cli.KeyServerProtector())
 	}
@@ -179,7 +181,7 @@ func newStoreAddCommand() *cobra.Command {
 		cli.PrintTargetDir(c, c.Flag("dir").Value.String())
 		var addedLicences []query.SearchResult
 		for _, name := range files {
-			content, err := keydir.ReadFile(name)
+			content, err := userfile.Read(name, formats.MaxFileSize)
 			if err != nil {
 				return fmt.Errorf("adding %s (%d files already added): %w", name, len(addedLicences), err)
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli/province/menu"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/clustertls"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -138,7 +139,7 @@ func (p *pilotCommand) readOptions() error {
 	}
 
 	for _, file := range p.rootFiles {
-		roots, err := keydir.ParseFile(file, coordinator.ReadRoots)
+		roots, err := userfile.Parse(file, userfile.MaxSmallBytes, coordinator.ReadRoots)
 		if err != nil {
 			return err
 		}

@@ -16,10 +16,12 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -88,9 +90,9 @@ var profileFlags = []profileFlag{
 		return cli.AsUsageError(err, trust.Malformed)
 	}},
 	{"cacert", func(p *profile.Profile, file string) error {
-		text, err := os.ReadFile(file)
+		text, err := userfile.ReadText(file)
 		// An empty value would select the system's CAs.
-		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" {
+		if p.CA = string(text); err == nil && p.CA == "" {
 			return fmt.Errorf("%s is empty; specify a file that contains a certificate", file)
 		}
 
@@ -113,7 +115,7 @@ var profileFlags = []profileFlag{
 	}},
 	{"token-file", func(p *profile.Profile, file string) error {
 		text, err := keyfile.Read(file) // a token that a key server has wrapped stays wrapped
-		if p.Token = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil && p.Token == "" {
+		if p.Token = strings.TrimSpace(string(charset.DecodeBOM(text))); err == nil && p.Token == "" {
 			return fmt.Errorf("%s is empty; specify a file that contains an access token", file)
 		}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -59,7 +60,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	}
 
 	input := &countingReader{src: lines}
-	responses, err := startBatchVerification(c, flags, input)
+	responses, err := startBatchVerification(c, flags, charset.NewBOMReader(input))
 	if err != nil {
 		return notVerifiedError(err)
 	}

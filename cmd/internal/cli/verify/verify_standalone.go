@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/sealedfile"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -66,7 +66,7 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*sealedfile.Roots, error)
 
 	var certificates []*certs.Certificate
 	for _, file := range files {
-		fileCerts, err := keydir.ParseFile(file, certs.ParseFile)
+		fileCerts, err := userfile.Parse(file, userfile.MaxSmallBytes, certs.ParseFile)
 		if err != nil {
 			cli.Stderr(c).Printf("warning: --roots: cannot read the certificates in %q\n", file)
 			continue

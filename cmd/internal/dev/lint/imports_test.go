@@ -68,6 +68,7 @@ var importers = map[string][]string{
 	},
 	"github.com/jackc/pgx": {
 		"node/records/postgres",
+		"node/security/dbtls",
 		"node/tools/connector/source",
 		"node/testbed/servers",
 	},

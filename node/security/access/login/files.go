@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -55,7 +56,7 @@ func CreateCertificate(path, name string, days int, protector keyfile.Protector)
 // ReadCertificate returns the first certificate of a file. In a TLCP pair that is the signing
 // certificate.
 func ReadCertificate(path string) (*certs.Certificate, error) {
-	certificates, err := keydir.ParseFile(path, certs.ParseFile)
+	certificates, err := userfile.Parse(path, userfile.MaxSmallBytes, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}

@@ -15,13 +15,13 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -62,34 +62,9 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// ReadFile returns the content of the file at path.
-func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err // the error already names the operation and the path
-	}
-	defer f.Close()
-
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-
-	// The size is only a hint: the file may be a pipe, or may still be growing.
-	var content bytes.Buffer
-	if info.Size() <= MaxFileBytes {
-		content.Grow(int(info.Size()) + bytes.MinRead)
-		if _, err := content.ReadFrom(io.LimitReader(f, MaxFileBytes+1)); err != nil {
-			return nil, fmt.Errorf("reading %s: %w", path, err)
-		}
-	}
-
-	if max(info.Size(), int64(content.Len())) > MaxFileBytes {
-		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, MaxFileBytes)
-	}
-
-	return content.Bytes(), nil
-}
+// ReadFile returns the content of a file in a key directory. A file that a user names has a lower limit, unless
+// it may hold a trust list.
+func ReadFile(path string) ([]byte, error) { return userfile.Read(path, MaxFileBytes) }
 
 // WriteFile atomically creates or replaces the file at path, keeping its owner and mode. It rejects
 // more than MaxFileBytes.
@@ -152,18 +127,9 @@ func RemoveFile(path string) error {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// ParseFile reads the file at path and parses it. An error names the file.
-func ParseFile[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
-	data, err := ReadFile(path)
-	if err != nil {
-		return v, err
-	}
-
-	if v, err = parse(data); err != nil {
-		return v, fmt.Errorf("reading %s: %w", path, err)
-	}
-
-	return v, nil
+// ParseFile is like ReadFile, but also parses the file. An error names the file.
+func ParseFile[T any](path string, parse func([]byte) (T, error)) (T, error) {
+	return userfile.Parse(path, MaxFileBytes, parse)
 }
 
 // WriteCertificate writes a DER certificate to path as PEM.

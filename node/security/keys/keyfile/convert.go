@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // A Protection says what is needed to open a file.
@@ -24,6 +25,7 @@ const (
 
 // ProtectionOf classifies the content of a file. It does not check that the file can be opened.
 func ProtectionOf(file []byte) Protection {
+	file = charset.DecodeBOM(file)
 	switch {
 	case keyclient.IsWrappedKey(file):
 		return ByKeyServer
@@ -103,6 +105,6 @@ func CopyForGmSSL(path, outPath string, passphrase []byte) error {
 		return err
 	}
 
-	data, err := key.EncryptPEMForGmSSL(passphrase)
+	data, err := key.EncryptPEMForGmSSL(PassphraseText(passphrase))
 	return saveEncrypted(outPath, data, err)
 }

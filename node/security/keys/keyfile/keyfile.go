@@ -14,48 +14,21 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
-
-// PassphraseEnvVar is the environment variable that holds the passphrase when no file is named.
-const PassphraseEnvVar = "HUTONG_PASSPHRASE"
 
 const maxFileBytes = 64 << 10
 
 // ErrExposed is returned when group or others have access to a key or passphrase file.
 var ErrExposed = osfile.ErrNotPrivate
-
-// ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
-var ErrNoPassphrase = errors.New("missing passphrase: set " + PassphraseEnvVar + " or name a passphrase file")
-
-// ReadPassphrase returns the first line of file, or, when file is empty, of the environment
-// variable.
-func ReadPassphrase(file string) ([]byte, error) {
-	var text []byte
-	if file == "" {
-		text = []byte(os.Getenv(PassphraseEnvVar))
-	} else {
-		var err error
-		if text, err = Read(file); err != nil {
-			return nil, err
-		}
-	}
-
-	line, _, _ := bytes.Cut(text, []byte("\n"))
-	line = bytes.TrimSuffix(line, []byte("\r"))
-	if len(line) == 0 {
-		return nil, ErrNoPassphrase
-	}
-
-	return line, nil
-}
 
 // Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file,
 // except in the case described at isMountedForGroup.
@@ -82,16 +55,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err != nil {
-		return nil, fmt.Errorf("reading key file %s: %w", path, err)
-	}
-
-	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("reading key file %s: file size exceeds %d bytes", path, limit)
-	}
-
-	return data, nil
+	return userfile.ReadOpen(f, limit)
 }
 
 // readAndDecrypt reads a PEM key file and decrypts it.
@@ -101,6 +65,7 @@ func readAndDecrypt[K any](path string, protector Protector, decrypt func(data [
 		return key, err
 	}
 
+	data = charset.DecodeBOM(data)
 	if !bytes.Contains(data, []byte("-----END ")) {
 		return key, fmt.Errorf("opening key file %s: the file is truncated or is not a key; restore it from a backup",
 			path)

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 
 	"github.com/emmansun/gmsm/pkcs"
@@ -43,8 +44,20 @@ func (p Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]by
 	}
 
 	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, p.kdfRounds()))
-	der, err := pkcs8.MarshalPrivateKey(key, p.Passphrase, encrypter)
+	der, err := pkcs8.MarshalPrivateKey(key, PassphraseText(p.Passphrase), encrypter)
 	return pem.EncodeToMemory(&pem.Block{Type: pkcs8PEMType, Bytes: der}), err
+}
+
+var errNotOnePKCS8Block = fmt.Errorf("expected exactly one %q PEM block", pkcs8PEMType)
+
+func decryptPKCS8(file, passphrase []byte) (any, error) {
+	block, rest := pem.Decode(file)
+	if block == nil || block.Type != pkcs8PEMType || len(rest) != 0 {
+		return nil, errNotOnePKCS8Block
+	}
+
+	key, _, err := pkcs8.ParsePrivateKey(block.Bytes, passphrase)
+	return key, err
 }
 
 // openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a
@@ -58,12 +71,13 @@ func openPKCS8[K any](protector Protector, algorithm string, data []byte) (zero 
 
 		parsedKey, err = x509.ParsePKCS8PrivateKey(data)
 	} else {
-		block, rest := pem.Decode(data)
-		if block == nil || block.Type != pkcs8PEMType || len(rest) != 0 {
-			return zero, fmt.Errorf("expected exactly one %q PEM block", pkcs8PEMType)
-		}
+		parsedKey, err = openWithPassphrase(protector.Passphrase, func(passphrase []byte) (any, error) {
+			return decryptPKCS8(data, passphrase)
+		})
+	}
 
-		parsedKey, _, err = pkcs8.ParsePrivateKey(block.Bytes, protector.Passphrase)
+	if errors.Is(err, errNotOnePKCS8Block) {
+		return zero, err
 	}
 
 	if key, ok := parsedKey.(K); ok && err == nil {

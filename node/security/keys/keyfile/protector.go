@@ -19,7 +19,7 @@ var ErrNoKeyServer = errors.New("the key requires its key server; pass --key-ser
 // there is one. An existing file says which of the two it needs. The zero Protector cannot open any
 // file.
 type Protector struct {
-	Passphrase []byte
+	Passphrase []byte // typed, or from ReadPassphrase
 	KeyServer  *keyclient.Client
 	// Rounds is the number of key derivation rounds for new files; 0 means
 	// sm2sig.DefaultPBKDF2Rounds. Fewer rounds are suitable only for a random passphrase.
@@ -46,7 +46,7 @@ func (p Protector) GenerateKey(role keyclient.Role, path string) (key *sm2sig.Pr
 			key, err = p.KeyServer.OpenKey(file)
 		}
 	} else if key, err = sm2sig.Generate(nil); err == nil {
-		file, err = key.EncryptPEMWithRounds(p.Passphrase, p.kdfRounds())
+		file, err = key.EncryptPEMWithRounds(PassphraseText(p.Passphrase), p.kdfRounds())
 	}
 
 	return key, file, err
@@ -74,7 +74,7 @@ func (p Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.Priv
 		return p.KeyServer.Import(role, inventoryLabel(path), key)
 	}
 
-	return key.EncryptPEMWithRounds(p.Passphrase, p.kdfRounds())
+	return key.EncryptPEMWithRounds(PassphraseText(p.Passphrase), p.kdfRounds())
 }
 
 func (p Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
@@ -82,5 +82,7 @@ func (p Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
 		return p.KeyServer.OpenKey(file)
 	}
 
-	return sm2sig.DecryptPEM(file, p.Passphrase)
+	return openWithPassphrase(p.Passphrase, func(passphrase []byte) (*sm2sig.PrivateKey, error) {
+		return sm2sig.DecryptPEM(file, passphrase)
+	})
 }

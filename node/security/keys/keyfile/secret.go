@@ -13,12 +13,13 @@ import (
 
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // secretPEMType is the PEM type of a SecretFile encrypted with a passphrase.
 const secretPEMType = "ENCRYPTED HUTONG SECRET"
 
-// A SecretFile is a file in a format defined by other software, such as a token or an HTTPS key.
+// A SecretFile is a text file in a format defined by other software, such as a token or an HTTPS key.
 // The file is either unencrypted or encrypted by Protector.EncryptSecret. A SecretFile is safe for
 // concurrent use.
 type SecretFile struct {
@@ -34,7 +35,8 @@ func NewSecretFile(path string, protector Protector) *SecretFile {
 	return &SecretFile{path: path, protector: protector}
 }
 
-// Load returns the content, which is read-only. It decrypts only if the file has changed.
+// Load returns the text without a byte order mark. It is read-only. Load decrypts only
+// if the file has changed.
 func (s *SecretFile) Load() ([]byte, error) {
 	file, err := Read(s.path)
 	if err != nil {
@@ -46,6 +48,7 @@ func (s *SecretFile) Load() ([]byte, error) {
 
 // Decrypt is Load for a file that the caller has read.
 func (s *SecretFile) Decrypt(file []byte) (content []byte, err error) {
+	file = charset.DecodeBOM(file)
 	if !keyclient.IsWrappedKey(file) && !isEncryptedSecret(file) {
 		return file, nil
 	}
@@ -63,6 +66,7 @@ func (s *SecretFile) Decrypt(file []byte) (content []byte, err error) {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
 	}
 
+	content = charset.DecodeBOM(content)
 	s.cache.Store(&decryptedSecret{file, content})
 	return content, nil
 }
@@ -134,7 +138,7 @@ func (p Protector) encryptWithPassphrase(blockType string, content []byte) ([]by
 	}
 
 	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, p.kdfRounds()))
-	algorithm, data, err := encrypter.Encrypt(rand.Reader, p.Passphrase, content)
+	algorithm, data, err := encrypter.Encrypt(rand.Reader, PassphraseText(p.Passphrase), content)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +170,10 @@ func decryptWithPassphrase(block *pem.Block, passphrase []byte) (content []byte,
 		return nil, false
 	}
 
-	content, _, err := scheme.Decrypt(passphrase, info.Data)
+	content, err := openWithPassphrase(passphrase, func(passphrase []byte) ([]byte, error) {
+		content, _, err := scheme.Decrypt(passphrase, info.Data)
+		return content, err
+	})
+
 	return content, err == nil
 }

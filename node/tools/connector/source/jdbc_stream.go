@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	jdbcProtocolVersion = 1
+	jdbcProtocolVersion = 2
 	maxJDBCLineBytes    = 4 << 20
 )
 
@@ -193,6 +193,8 @@ func (f *jdbcFailure) explain() error {
 		return errors.New("the JDBC driver needs a newer version of Java; install one, or use the driver's build for this version")
 	case f.Step == "zone":
 		return errors.New("java does not know the time zone; pass --zone with a name such as Asia/Shanghai, or an offset such as +08:00")
+	case f.Step == "times":
+		return errors.New("the JDBC driver would misread the query's times, because the session or the driver has another time zone than --zone; use a mysql:// address, or add sessionVariables=time_zone='+08:00' with the offset of --zone to the address and remove the driver's own zone options")
 	case f.Step == "driver":
 		return errors.New("no JDBC driver accepts the address; add the database's driver to --jdbc, and check the form of the address and that the driver supports this version of Java")
 	case f.Step == "connect":
@@ -200,7 +202,7 @@ func (f *jdbcFailure) explain() error {
 			f.formatCodes())
 	}
 
-	return fmt.Errorf("the query has failed in the JDBC driver (%s); check that the server is running, and run the query manually to see the message",
+	return fmt.Errorf("the query has failed in the JDBC driver (%s); check that the server is running, and run SELECT * FROM (QUERY) q manually to see the message",
 		f.formatCodes())
 }
 

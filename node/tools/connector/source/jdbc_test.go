@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	readyLine   = `{"ready":1}` + "\n"
+	readyLine   = `{"ready":2}` + "\n"
 	columnsLine = `{"columns":[{"name":"a"},{"name":"b"}]}` + "\n"
 	rowLine     = `{"row":["正常",""]}` + "\n"
 	header      = readyLine + columnsLine
@@ -35,7 +35,7 @@ var readerOutputs = []struct{ name, output, want string }{
 	{"a short row", header + `{"row":["a"]}` + "\n" + `{"end":1}`, "is corrupt"},
 	{"no columns", readyLine + `{"columns":[]}` + "\n" + `{"end":0}`, "is corrupt"},
 	{"a row that is too long", header + `{"row":["` + strings.Repeat("a", maxJDBCLineBytes), "a row exceeds"},
-	{"a different release", `{"ready":2}`, "does not match this program"},
+	{"a different release", `{"ready":1}`, "does not match this program"},
 	{"no class", "错误: 找不到或无法加载主类 " + jdbcReaderClass + "\n", "add hutong-client.jar"},
 	{"no JVM", "Unrecognized option: SECRET\n", "java has exited before"},
 	{

@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
@@ -10,7 +11,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -19,9 +19,15 @@ import (
 
 // A mysqlConn keeps the server's zone, on which NOW() and CURDATE() in the query depend. The server
 // converts a TIMESTAMP to that zone, and leaves a DATETIME as it is.
-type mysqlConn struct{ db *sql.DB }
+type mysqlConn struct {
+	db *sql.DB
+	// tag is a random text in each statement, by which close finds it. A session's number would not do:
+	// behind a load balancer, the same number may belong to another client on another server.
+	tag                 string
+	hasRunningStatement bool
+}
 
-func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), error) {
+func newMySQLDialer(u *url.URL, roots *x509.CertPool) (func(context.Context) (connection, error), error) {
 	cfg := mysql.NewConfig()
 	cfg.Net = "tcp"
 	cfg.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306"))
@@ -34,7 +40,7 @@ func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), erro
 		return nil, err
 	}
 
-	if cfg.TLS, err = mysqlTLSConfig(u); err != nil {
+	if cfg.TLS, err = mysqlTLSConfig(u, roots); err != nil {
 		return nil, err
 	}
 
@@ -46,40 +52,44 @@ func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), erro
 			return nil, err
 		}
 
-		return mysqlConn{db}, nil
+		return &mysqlConn{db: db, tag: rand.Text()}, nil
 	}, err
 }
 
 // mysqlTLSConfig gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
-func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
+func mysqlTLSConfig(u *url.URL, roots *x509.CertPool) (*tls.Config, error) {
 	options := u.Query()
 	mode := options.Get("sslmode")
-	caFile := options.Get("sslrootcert")
 	options.Del("sslmode")
-	options.Del("sslrootcert")
 	switch {
-	case len(options) > 0 || (mode != "disable" && mode != "verify-full"):
-		return nil, errors.New("invalid database address: MySQL supports only sslmode=verify-full or disable, and sslrootcert")
+	case len(options) > 0:
 	case mode == "disable":
 		return nil, nil
-	case caFile == "":
-		return &tls.Config{ServerName: u.Hostname()}, nil
+	case mode == "verify-full":
+		return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
+	case mode == "verify-ca" && roots != nil: // the certificate that MySQL makes for itself names no host
+		return &tls.Config{
+			ServerName:         u.Hostname(),
+			InsecureSkipVerify: true,
+			VerifyConnection:   func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, roots) },
+		}, nil
 	}
 
-	text, err := os.ReadFile(caFile)
-	if err != nil {
-		return nil, err
-	}
-
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s does not contain a PEM certificate", caFile)
-	}
-
-	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
+	return nil, errors.New("invalid database address: MySQL supports only sslrootcert and sslmode, which must be verify-full, disable, or verify-ca together with sslrootcert")
 }
 
-func (m mysqlConn) query(
+// verifyChain verifies a server's certificates, but not its name. Package tls ensures that there is one.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, intermediate := range chain[1:] {
+		options.Intermediates.AddCert(intermediate)
+	}
+
+	_, err := chain[0].Verify(options)
+	return err
+}
+
+func (m *mysqlConn) query(
 	ctx context.Context,
 	statement string,
 	onHeader func([]resultColumn) error,
@@ -87,13 +97,14 @@ func (m mysqlConn) query(
 ) error {
 	err := m.runQuery(ctx, statement, onHeader, onRow)
 	if serverErr, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		m.hasRunningStatement = false
 		return redactDataError(string(serverErr.SQLState[:]), err)
 	}
 
 	return err
 }
 
-func (m mysqlConn) runQuery(
+func (m *mysqlConn) runQuery(
 	ctx context.Context,
 	statement string,
 	onHeader func([]resultColumn) error,
@@ -102,7 +113,7 @@ func (m mysqlConn) runQuery(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // after a failure, this ends the transaction without reading the rest
 
-	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})
+	tx, err := m.begin(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,7 +127,8 @@ func (m mysqlConn) runQuery(
 
 	zoneName := time.Now().In(time.FixedZone("", utcOffsetSeconds)).Format("-07:00") // such as +08:00
 	zone := time.FixedZone(zoneName, utcOffsetSeconds)
-	rows, err := tx.QueryContext(ctx, statement)
+	m.hasRunningStatement = true
+	rows, err := tx.QueryContext(ctx, strings.Replace(statement, "SELECT", "SELECT /* hutong "+m.tag+" */", 1))
 	if err != nil {
 		return err
 	}
@@ -152,7 +164,20 @@ func (m mysqlConn) runQuery(
 		return err
 	}
 
+	m.hasRunningStatement = false
 	return tx.Rollback()
+}
+
+// begin starts a transaction. TiDB refuses to make it read-only; the statement is still a derived table, and is
+// rolled back.
+func (m *mysqlConn) begin(ctx context.Context) (*sql.Tx, error) {
+	const errNotSupportedYet = 1235
+	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})
+	if serverErr, ok := errors.AsType[*mysql.MySQLError](err); ok && serverErr.Number == errNotSupportedYet {
+		return m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	}
+
+	return tx, err
 }
 
 func mysqlResultColumn(t *sql.ColumnType, zone *time.Location) resultColumn {
@@ -170,4 +195,51 @@ func mysqlResultColumn(t *sql.ColumnType, zone *time.Location) resultColumn {
 	return column
 }
 
-func (m mysqlConn) close() { _ = m.db.Close() } // nothing was written
+// maxKillAttempts is the number of new connections that may look for a statement. A load balancer may send
+// each to another server.
+const maxKillAttempts = 8
+
+// close ends an abandoned statement from another connection. The driver only closes its socket, which a busy
+// server does not notice.
+func (m *mysqlConn) close() {
+	defer m.db.Close() // nothing was written
+
+	if !m.hasRunningStatement {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
+	defer cancel()
+
+	m.db.SetMaxIdleConns(0)
+	for range maxKillAttempts {
+		if err := m.killStatement(ctx); err == nil || ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// killStatement ends the statement with m.tag, if it runs on the server that a new connection reaches. An
+// account needs no privilege to see and end its own statements.
+func (m *mysqlConn) killStatement(ctx context.Context) error {
+	conn, err := m.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	// A proxy that chooses a server for each statement keeps a transaction on one.
+	if _, err := conn.ExecContext(ctx, "BEGIN"); err != nil {
+		return err
+	}
+
+	// The pattern is split, so that the statement does not find itself.
+	const findFormat = "SELECT id FROM information_schema.processlist WHERE info LIKE CONCAT('%%hutong ', '%s%%') LIMIT 1"
+	var sessionID uint64
+	if err := conn.QueryRowContext(ctx, fmt.Sprintf(findFormat, m.tag)).Scan(&sessionID); err != nil {
+		return err
+	}
+
+	_, err = conn.ExecContext(ctx, fmt.Sprint("KILL QUERY ", sessionID))
+	return err
+}

@@ -2,9 +2,7 @@ package source_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +37,10 @@ var fileCases = []struct{ name, text, want string }{
 	{"GBK that is valid UTF-8", "handle,status\nA,\xca\xa7\xd0\xa7\n", "2 [A 失效] false"},
 	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
 	{"the names of fields", "ZZBS,status,有效期止\nA,valid,长期\n", "2 [A valid 长期] false"},
+	{"a title and dashes", "许可证状态表,\nhandle,status\n------,------\nA,valid\n", "4 [A valid] false"},
+	{"an office's columns", "序号,handle,status,备注\n1,A,valid,张三\n2,,,\n", "2 [A valid] false"},
+	{"a footer", "序号,handle,status\n1,A,valid\n1 row selected\n", "2 [A valid] false|3 [] true"},
+	{"joined files of JSON", "\ufeff{\"handle\":\"A\"}\n\ufeff{\"handle\":\"B\"}\n", "1 [A] false|2 [B] false"},
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
 	{
 		"JSON",
@@ -156,49 +158,5 @@ func TestWrongAddressesHideThePassword(t *testing.T) {
 				t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
 			}
 		})
-	}
-}
-
-func TestWrongPortNamesTheRemedy(t *testing.T) {
-	other, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-
-	go func() {
-		for c, err := other.Accept(); err == nil; c, err = other.Accept() {
-			c.Close()
-		}
-	}()
-
-	for host, want := range map[string]string{
-		"127.0.0.1:1":         "cannot reach a database at",
-		other.Addr().String(): "does not respond like a database",
-	} {
-		for _, scheme := range []string{"postgres", "mysql"} {
-			t.Run(scheme+"/"+want, func(t *testing.T) {
-				db, err := source.NewDatabase(source.DatabaseConfig{
-					Address: scheme + "://reader:SECRET@" + host + "/licences",
-					Query:   "SELECT 1",
-				})
-				if err == nil {
-					_, err = db.Read(t.Context(), time.Time{}, nil)
-				}
-
-				text := fmt.Sprint(err)
-				if !strings.Contains(text, want) {
-					t.Errorf("Read() at %s = %v, want %q", host, err, want)
-				}
-
-				if strings.Contains(text, "SECRET") {
-					t.Errorf("Read() at %s = %v, which contains the password", host, err)
-				}
-
-				if errors.As(err, new(*net.OpError)) {
-					t.Errorf("Read() at %s = %v, which wraps a network error", host, err)
-				}
-			})
-		}
 	}
 }

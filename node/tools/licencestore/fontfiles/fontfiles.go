@@ -7,8 +7,8 @@ package fontfiles
 
 import (
 	"fmt"
-	"os"
 
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
@@ -67,8 +67,11 @@ func readInstalledFonts() (files [][]byte) {
 	return files
 }
 
+// maxFontBytes leaves room for a collection with all weights of a Chinese font.
+const maxFontBytes = 192 << 20
+
 func readFont(path string) ([]byte, error) {
-	file, err := os.ReadFile(path)
+	file, err := userfile.Read(path, maxFontBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the font %s: %w", path, err)
 	}

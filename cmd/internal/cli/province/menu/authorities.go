@@ -67,7 +67,7 @@ func (f *authorityForm) pickSigners(answer string) (picks []enrol.Pick, _ error)
 func (f *authorityForm) parseSelection(answer string) (signers []*enrol.Row, isNamed map[*enrol.Row]bool, _ error) {
 	var errs []error
 	isNamed = map[*enrol.Row]bool{}
-	for _, item := range cli.SplitAnswer(answer) {
+	for _, item := range splitSelection(answer) {
 		selector, authority, _ := strings.Cut(item, "=")
 		rows, err := f.Menu.Find(selector)
 		errs = append(errs, err, f.recordAuthority(rows, authority))
@@ -82,6 +82,25 @@ func (f *authorityForm) parseSelection(answer string) (signers []*enrol.Row, isN
 	}
 
 	return signers, isNamed, errors.Join(errs...)
+}
+
+// splitSelection is like cli.SplitAnswer, but a NAME may have spaces. It ends at a comma, or before the next item
+// that has a CODE.
+func splitSelection(answer string) (items []string) {
+	for part := range strings.FieldsFuncSeq(answer, func(r rune) bool { return strings.ContainsRune(",，、", r) }) {
+		isInName := false
+		for _, word := range cli.SplitAnswer(part) {
+			if isInName && !strings.Contains(word, "=") {
+				items[len(items)-1] += " " + word
+				continue
+			}
+
+			items = append(items, word)
+			isInName = strings.Count(word, "=") > 1
+		}
+	}
+
+	return items
 }
 
 // recordAuthority records CODE[=NAME] for the new issuers among rows. It fails if there is none.

@@ -14,8 +14,6 @@ import java.sql.ResultSet;
 import java.sql.ResultSetMetaData;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.sql.Timestamp;
-import java.sql.Types;
 import java.time.ZoneId;
 import java.util.TimeZone;
 import java.util.concurrent.BlockingQueue;
@@ -33,9 +31,9 @@ import java.util.concurrent.TimeoutException;
  * four bytes. Standard output carries one JSON object per line:
  *
  * <pre>
- * {"ready":1}                              the version of this protocol; sent before the address is read
+ * {"ready":2}                              the version of this protocol; sent before the address is read
  * {"columns":[{"name":"ZT","quotedName":"\"ZT\"","typeName":"VARCHAR","isTime":false}]}
- * {"row":["text"]}                         NULL is empty; a time is local time in the zone
+ * {"row":["text"]}                         NULL is empty; a time has its offset, or else is local time in the zone
  * {"end":1}                                the number of rows; the transaction has been rolled back
  * {"error":{"step":"connect","sqlState":"08001","vendorCode":0,"exception":"java.sql.SQLException"}}
  * </pre>
@@ -44,7 +42,7 @@ import java.util.concurrent.TimeoutException;
  * an exception's message, because drivers quote the address with its password, and the values of rows.
  */
 final class JdbcReader {
-    private static final int PROTOCOL_VERSION = 1;
+    private static final int PROTOCOL_VERSION = 2;
 
     /** Bounds the memory: some drivers would otherwise load the whole result, and Oracle's would fetch ten rows. */
     private static final int FETCH_SIZE = 2000;
@@ -58,19 +56,11 @@ final class JdbcReader {
     /** The causes of an exception may form a cycle. */
     private static final int MAX_CAUSES = 16;
 
-    // Oracle's driver does not use Types.TIMESTAMP_WITH_TIMEZONE.
-    private static final int ORACLE_TIMESTAMP_WITH_TIME_ZONE = -101;
-    private static final int ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE = -102;
-
-    // Roughly the years 1 and 10003, in milliseconds since 1970.
-    private static final long MIN_TIME = -62_200_000_000_000L;
-    private static final long MAX_TIME = 253_500_000_000_000L;
-
     private final OutputStream out =
             new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), ATOMIC_WRITE_BYTES);
     private final BlockingQueue<String> requests = new LinkedBlockingQueue<>();
 
-    /** What an error is attributed to: zone, driver, connect or query. */
+    /** What an error is attributed to: zone, driver, connect, query or times. */
     private String step;
 
     /** Null between statements. */
@@ -117,8 +107,9 @@ final class JdbcReader {
         Connection connection = connect(address);
 
         step = "query";
+        JdbcTimes times = new JdbcTimes(connection);
         while (true) {
-            long rowCount = sendResult(connection, requests.take());
+            long rowCount = sendResult(connection, times, requests.take());
             connection.rollback();
             sendLine("{\"end\":" + rowCount + "}");
             out.flush();
@@ -181,12 +172,17 @@ final class JdbcReader {
     }
 
     /** Sends the columns and the rows of a statement, and returns the number of rows. */
-    private long sendResult(Connection connection, String sql) throws IOException, SQLException {
+    private long sendResult(Connection connection, JdbcTimes times, String sql) throws IOException, SQLException {
         String quote = connection.getMetaData().getIdentifierQuoteString().trim();
         try (Statement statement = connection.createStatement()) {
             runningStatement = statement;
             statement.setFetchSize(FETCH_SIZE);
             try (ResultSet rows = statement.executeQuery(sql)) {
+                if (times.wouldMisread(rows.getMetaData())) {
+                    step = "times";
+                    throw new SQLException();
+                }
+
                 return sendRows(rows, sendColumns(rows.getMetaData(), quote));
             }
         } finally {
@@ -194,44 +190,31 @@ final class JdbcReader {
         }
     }
 
-    /** Returns for each column whether it has a time type. */
-    private boolean[] sendColumns(ResultSetMetaData columns, String quote) throws IOException, SQLException {
-        boolean[] isTime = new boolean[columns.getColumnCount()];
+    /** Returns the kind of each column. */
+    private JdbcTimes.Kind[] sendColumns(ResultSetMetaData columns, String quote) throws IOException, SQLException {
+        JdbcTimes.Kind[] kinds = new JdbcTimes.Kind[columns.getColumnCount()];
         StringBuilder line = new StringBuilder("{\"columns\":[");
-        for (int i = 0; i < isTime.length; i++) {
-            isTime[i] = isTimeType(columns.getColumnType(i + 1));
+        for (int i = 0; i < kinds.length; i++) {
+            kinds[i] = JdbcTimes.kindOf(columns, i + 1);
             String name = columns.getColumnLabel(i + 1);
             appendString(line.append(i == 0 ? "" : ",").append("{\"name\":"), name);
             appendString(line.append(",\"quotedName\":"), quote + name.replace(quote, quote + quote) + quote);
             appendString(line.append(",\"typeName\":"), columns.getColumnTypeName(i + 1));
-            line.append(",\"isTime\":").append(isTime[i]).append('}');
+            line.append(",\"isTime\":").append(kinds[i] != JdbcTimes.Kind.TEXT).append('}');
         }
 
         sendLine(line.append("]}"));
-        return isTime;
+        return kinds;
     }
 
-    private static boolean isTimeType(int type) {
-        switch (type) {
-            case Types.DATE:
-            case Types.TIMESTAMP:
-            case Types.TIMESTAMP_WITH_TIMEZONE:
-            case ORACLE_TIMESTAMP_WITH_TIME_ZONE:
-            case ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE:
-                return true;
-            default:
-                return false;
-        }
-    }
-
-    private long sendRows(ResultSet rows, boolean[] isTime) throws IOException, SQLException {
+    private long sendRows(ResultSet rows, JdbcTimes.Kind[] kinds) throws IOException, SQLException {
         StringBuilder line = new StringBuilder();
         long rowCount = 0;
         while (rows.next()) {
             line.setLength(0);
             line.append("{\"row\":[");
-            for (int i = 0; i < isTime.length; i++) {
-                appendString(line.append(i == 0 ? "" : ","), isTime[i] ? readTime(rows, i + 1) : rows.getString(i + 1));
+            for (int i = 0; i < kinds.length; i++) {
+                appendString(line.append(i == 0 ? "" : ","), JdbcTimes.readText(rows, i + 1, kinds[i]));
             }
 
             sendLine(line.append("]}"));
@@ -239,22 +222,6 @@ final class JdbcReader {
         }
 
         return rowCount;
-    }
-
-    /** Returns a time such as 2026-06-30 16:00:00.25, or null. The driver's own text may be 30-JUN-26. */
-    private static String readTime(ResultSet rows, int column) throws SQLException {
-        Timestamp time = rows.getTimestamp(column);
-        if (time == null) {
-            return null;
-        }
-
-        if (time.getTime() < MIN_TIME || time.getTime() > MAX_TIME) {
-            return rows.getString(column); // such as PostgreSQL's "infinity"
-        }
-
-        Timestamp plain = new Timestamp(time.getTime()); // a driver's subclass may override toString
-        plain.setNanos(time.getNanos());
-        return plain.toString();
     }
 
     /** Returns the failure to load a class that has caused e, or else e. Drivers wrap it in an SQLException. */
