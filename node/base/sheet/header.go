@@ -113,7 +113,9 @@ func (r *Reader) readHeaderCandidate() (Record, error) {
 // readHeader consumes the header and the rows above it.
 func (r *Reader) readHeader(columns []Column) error {
 	records, err := r.findHeader(columns)
-	if err != nil {
+	if err == io.EOF {
+		return errors.New("the spreadsheet is empty")
+	} else if err != nil {
 		return fmt.Errorf("reading the column names: %w", err)
 	}
 

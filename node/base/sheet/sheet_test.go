@@ -40,6 +40,7 @@ func TestRead(t *testing.T) {
 		"a row above the header":  {"1,吊销,2026-06-30 16:00\n印章编码,状态,时间\n2,吊销,", aboveHeadings},
 		"typed headings":          {"\u200bＳＥＡＬ_CODE ,*状 态：\n1,吊销", "2 [1]吊销"},
 		"a mark in GB 18030":      {"\x84\x31\x95\x33\"status\"\n\xb5\xf5\xcf\xfa", "2 []吊销"},
+		"only blank rows":         {",,\n\n", "the spreadsheet is empty"},
 		"a heading twice":         {"status,状态\n1,2", "the headings must name"},
 		"full-width commas":       {"印章编码，状态\n1，吊销", "2 [1]吊销"},
 		"dashes":                  {"sealCode|status\n--------+------\n1|吊销", "3 [1]吊销"},

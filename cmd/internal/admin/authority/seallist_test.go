@@ -88,3 +88,12 @@ func FuzzReadSealList(f *testing.F) {
 		}
 	})
 }
+
+func TestSealCodeFormattedAsANumberIsRejected(t *testing.T) {
+	for _, code := range []string{"31,010,100,000,001", "31 010 100 000 001", "31010100000001.00"} {
+		seals, err := ReadSealList([]byte("sealCode;sealName;revocationTime\n" + code + ";章;2020-11-20"))
+		if err != nil || seals[0].Err == nil {
+			t.Errorf("ReadSealList(%s) = %v, %v, want a rejected row", code, seals, err)
+		}
+	}
+}
