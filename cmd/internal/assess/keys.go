@@ -1,12 +1,12 @@
 package assess
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
@@ -37,7 +37,7 @@ func (c *collector) checkKeys() {
 	}
 
 	for _, path := range c.cfg.FilePathFields() { // SecretFiles omits a file that is missing or exposed
-		content, err := os.ReadFile(*path)
+		content, err := userfile.Read(*path, userfile.MaxSmallBytes)
 		isSecret := keyfile.ProtectionOf(content) != keyfile.Unencrypted ||
 			slices.Contains(c.cfg.ExternalSecretFiles(), *path)
 		if err == nil && isSecret {

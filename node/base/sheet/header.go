@@ -149,7 +149,7 @@ func (r *Reader) readHeader(columns []Column) error {
 // codePattern matches an identifier, a handle, a digest, or the code of an authority, a type or a seal.
 var codePattern = regexp.MustCompile(`^'?(verbatim:.+|[0-9A-Za-z.]{14,})$`)
 
-// looksLikeData reports whether a row has a code, or else fills the required columns and at least one more cell.
+// looksLikeData reports whether a row has a code, or else fills the required columns and at least two cells.
 // A title has neither, and the line with the office and the date has colons.
 func looksLikeData(cells, header []string, columns []Column) bool {
 	filledCount := 0
@@ -167,9 +167,13 @@ func looksLikeData(cells, header []string, columns []Column) bool {
 		hasLabel = hasLabel || labelPattern.MatchString(cell)
 	}
 
-	return filledCount > 1 && !hasLabel && !slices.ContainsFunc(columns, func(c Column) bool {
-		i := slices.IndexFunc(header, c.HasName)
-		return !c.Optional && (i < 0 || i >= len(cells) || cells[i] == "")
+	if filledCount < 2 || hasLabel {
+		return false
+	}
+
+	isFilled := func(i int) bool { return 0 <= i && i < len(cells) && cells[i] != "" }
+	return !slices.ContainsFunc(columns, func(c Column) bool {
+		return !c.Optional && !isFilled(slices.IndexFunc(header, c.HasName))
 	})
 }
 

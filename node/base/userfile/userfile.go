@@ -63,6 +63,32 @@ func ReadOpen(f *os.File, limit int64) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
+// LimitFor returns the limit for a kind of file that is usually small, but may be very large. That is maxBytes, unless
+// the file at path is a regular one whose first 512 bytes fail isOfKind.
+func LimitFor(path string, maxBytes int64, isOfKind func(start []byte) bool) int64 {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return maxBytes
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return maxBytes // reading the file reports the error
+	}
+	defer f.Close()
+
+	start := make([]byte, 512)
+	if n, _ := io.ReadFull(f, start); !isOfKind(start[:n]) {
+		return MaxSmallBytes
+	}
+
+	return maxBytes
+}
+
+// StartsWithBrace reports whether start may be the beginning of a JSON object.
+func StartsWithBrace(start []byte) bool {
+	return bytes.HasPrefix(bytes.TrimSpace(charset.DecodeBOM(start)), []byte("{"))
+}
+
 // ReadText reads a small text file as UTF-8, without a byte order mark. A file that is covered by a signature
 // needs Read, because its digest is that of its bytes.
 func ReadText(path string) ([]byte, error) {

@@ -70,3 +70,12 @@ func TestReadTextAndParseDecodeUTF16(t *testing.T) {
 		t.Errorf("Parse() = %q, %v, want a", got, err)
 	}
 }
+
+func TestOnlyTheRightKindOfFileMayBeLarge(t *testing.T) {
+	const maxBytes = 500 << 20
+	for content, want := range map[string]int64{"\ufeff {": maxBytes, "identifier,status": MaxSmallBytes} {
+		if got := LimitFor(writeFile(t, content), maxBytes, StartsWithBrace); got != want {
+			t.Errorf("LimitFor(%q) = %d, want %d", content, got, want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
@@ -80,7 +81,7 @@ func (p *Publication) Write(path string) error {
 // ReadPublication reads the file at path. It checks that the documents belong together, not that
 // they are genuine.
 func ReadPublication(path string) (*Publication, error) {
-	text, err := keyfile.ReadUpTo(path, maxPublicationBytes)
+	text, err := keyfile.ReadUpTo(path, userfile.LimitFor(path, maxPublicationBytes, userfile.StartsWithBrace))
 	if err != nil {
 		return nil, err
 	}

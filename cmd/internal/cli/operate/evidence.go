@@ -92,7 +92,8 @@ func EvidenceCommand() *cobra.Command {
 		"expected digest of the national list (default: print the digest for you to compare)")
 	cli.RequireFlags(c, "national-list")
 	return cli.SetAction(c, func(args []string) error {
-		proofFile, err := keydir.ParseFile(args[0], proof.Read)
+		limit := userfile.LimitFor(args[0], keydir.MaxFileBytes, userfile.StartsWithBrace)
+		proofFile, err := userfile.Parse(args[0], limit, proof.Read)
 		if err != nil {
 			return err
 		}
