@@ -36,8 +36,8 @@ func readAllText(file []byte) []byte {
 	return text
 }
 
-// DecodeFile returns the text of a file that may be in GB 18030, which usually has no byte order mark; see Guesser. ok is
-// false if the file is not text. A zero byte usually means UTF-16 without its mark.
+// DecodeFile is like DecodeBOM, but the file may also be in GB 18030; see Guesser. ok is false if the file is not
+// text. A zero byte usually means UTF-16 without its mark.
 func DecodeFile(file []byte) (text string, ok bool) {
 	encoding := UTF8
 	if !HasBOM(file) {

@@ -145,7 +145,8 @@ func (f sealerFiles) loadSealer(c *cobra.Command) (sealer copies.Sealer, err err
 	}
 
 	if f.originalSignersFile != "" {
-		if sealer.OriginalSigners, err = userfile.Parse(f.originalSignersFile, userfile.MaxSmallBytes, certs.ParseFile); err != nil {
+		sealer.OriginalSigners, err = userfile.Parse(f.originalSignersFile, userfile.MaxSmallBytes, certs.ParseFile)
+		if err != nil {
 			return sealer, err
 		}
 	}

@@ -90,9 +90,11 @@ func newTypeImportAction(ws *workspace) action {
 	c := ws.cmd
 	return action{"import", 1, 1, "", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 		oldCatalogue := coord.Draft.Catalogue
-		entries, err := userfile.Parse(args[0], userfile.MaxSheetBytes, func(file []byte) ([]national.CredentialType, error) {
+		parse := func(file []byte) ([]national.CredentialType, error) {
 			return coordinator.ReadCredentialTypes(file, oldCatalogue)
-		})
+		}
+
+		entries, err := userfile.Parse(args[0], userfile.MaxSheetBytes, parse)
 		if err != nil {
 			return err
 		}

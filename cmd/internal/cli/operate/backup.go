@@ -235,7 +235,8 @@ published data from the other provinces.`
 		}
 
 		if *nationalListFile != "" {
-			if nationalList, err = userfile.Parse(*nationalListFile, userfile.MaxSmallBytes, national.Read); err != nil {
+			nationalList, err = userfile.Parse(*nationalListFile, userfile.MaxSmallBytes, national.Read)
+			if err != nil {
 				return err
 			}
 		}

@@ -19,7 +19,8 @@ func TestPassphraseFileWithByteOrderMark(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			trusttest.Must(0, WriteNew(filepath.Join(dir, "passphrase"), []byte(c.file)))
-			protector := Protector{Passphrase: trusttest.Must(ReadPassphrase(filepath.Join(dir, "passphrase"))), Rounds: 1000}
+			protector := Protector{Rounds: 1000}
+			protector.Passphrase = trusttest.Must(ReadPassphrase(filepath.Join(dir, "passphrase")))
 			key := trusttest.Must(sm2sig.Generate(nil))
 
 			for i, passphrase := range []string{text, c.firstLine} {

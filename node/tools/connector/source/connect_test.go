@@ -35,15 +35,16 @@ func postgresMessage(kind, body string) string {
 }
 
 func TestConnectErrorNamesTheCause(t *testing.T) {
+	const method = "\x00\x00\x00\x02" // the password is stored as SHA-256
 	salt := strings.Repeat("5a", 32)
 	for name, c := range map[string]struct{ scheme, greeting, want string }{
 		"PostgreSQL's port is closed": {"postgres", "", "cannot reach a database at"},
 		"MySQL's port is closed":      {"mysql", "", "cannot reach a database at"},
 		"PostgreSQL hangs up":         {"postgres", "R", "has closed the connection"},
 		"MySQL hangs up":              {"mysql", "R", "has closed the connection"},
-		"a web server":                {"postgres", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not respond like a database"},
+		"a web server":                {"postgres", "HTTP/1.1 400\r\n\r\n", "does not respond like a database"},
 		"another protocol":            {"mysql", "\x01\x00\x00\x00\x03", "does not respond like a database"},
-		"openGauss with sha256":       {"postgres", postgresMessage("R", "\x00\x00\x00\x0a\x00\x00\x00\x02"+salt), "JDBC"},
+		"openGauss with sha256":       {"postgres", postgresMessage("R", "\x00\x00\x00\x0a"+method+salt), "JDBC"},
 		"openGauss with md5":          {"postgres", postgresMessage("R", "\x00\x00\x00\x0b"+salt+"salt"), "JDBC"},
 		"too many connections": {
 			"postgres", postgresMessage("E", "SFATAL\x00C53300\x00Mtoo many clients\x00\x00"),

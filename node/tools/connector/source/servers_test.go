@@ -112,7 +112,8 @@ func TestMySQLServers(t *testing.T) {
 	t.Run("an abandoned statement ends, and no other", func(t *testing.T) {
 		othersCtx, stopOthers := context.WithCancel(t.Context())
 		for _, db := range dbs {
-			go readOnce(othersCtx, source.DatabaseConfig{Address: db.Address, Query: busyMySQLQuery, Timeout: time.Hour}, 0)
+			cfg := source.DatabaseConfig{Address: db.Address, Query: busyMySQLQuery, Timeout: time.Hour}
+			go readOnce(othersCtx, cfg, source.ColumnStatus)
 			waitForStatements(t, db, 1)
 		}
 
