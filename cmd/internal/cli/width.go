@@ -2,36 +2,18 @@ package cli
 
 import (
 	"strings"
-	"unicode"
 
-	"golang.org/x/text/width"
+	"github.com/mattn/go-runewidth"
 )
 
-func runeWidth(r rune) int {
-	switch kind := width.LookupRune(r).Kind(); {
-	case unicode.Is(unicode.Mn, r) || unicode.Is(unicode.Me, r) || unicode.Is(unicode.Cf, r):
-		return 0
-	case kind == width.EastAsianWide || kind == width.EastAsianFullwidth: // UAX #11
-		return 2
-	}
-
-	return 1
-}
+// terminal counts characters of ambiguous width, such as ✓ and …, as one column in every locale.
+var terminal = &runewidth.Condition{StrictEmojiNeutral: true}
 
 // DisplayWidth returns the width of s on a terminal.
-func DisplayWidth(s string) int {
-	n := 0
-	for _, r := range s {
-		n += runeWidth(r)
-	}
-
-	return n
-}
+func DisplayWidth(s string) int { return terminal.StringWidth(s) }
 
 // padRight returns s followed by spaces up to width columns.
-func padRight(s string, width int) string {
-	return s + strings.Repeat(" ", max(0, width-DisplayWidth(s)))
-}
+func padRight(s string, width int) string { return terminal.FillRight(s, width) }
 
 // wrapText breaks s into lines of at most width columns. It prefers to break at a space or next to
 // a wide character.
@@ -56,7 +38,7 @@ func lineBreakOffset(s string, width int) int {
 	lastBreak := 0
 	prevIsWide := false
 	for i, r := range s {
-		w := runeWidth(r)
+		w := terminal.RuneWidth(r)
 		if r == ' ' || w == 2 || prevIsWide {
 			lastBreak = i
 		}
@@ -77,17 +59,4 @@ func lineBreakOffset(s string, width int) int {
 }
 
 // Truncate shortens s to width columns and ends it with ….
-func Truncate(s string, width int) string {
-	if DisplayWidth(s) <= width {
-		return s
-	}
-
-	usedWidth := 1 // the width of …
-	for i, r := range s {
-		if usedWidth += runeWidth(r); usedWidth > width {
-			return s[:i] + "…"
-		}
-	}
-
-	return s
-}
+func Truncate(s string, width int) string { return terminal.Truncate(s, width, "…") }

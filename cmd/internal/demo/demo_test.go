@@ -30,7 +30,7 @@ func TestLinesFit80Columns(t *testing.T) {
 	for line := range strings.Lines(out.String()) {
 		width := 0
 		for _, c := range strings.TrimRight(line, "\n") {
-			width += runeWidth(c)
+			width += terminal.RuneWidth(c)
 		}
 
 		if width != 80 {

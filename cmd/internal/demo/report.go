@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mattn/go-runewidth"
+
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -152,32 +154,12 @@ func (r *stepReporter) delayPercentile(p float64) float64 {
 	return sorted[int(p*float64(len(sorted)-1)+0.5)]
 }
 
+// terminal counts characters of ambiguous width, such as ✓ and ─, as one column in every locale.
+var terminal = &runewidth.Condition{StrictEmojiNeutral: true}
+
 // padOrTruncate pads or truncates s to width terminal columns.
 func padOrTruncate(s string, width int) string {
-	usedWidth := 0
-	for i, c := range s {
-		w := runeWidth(c)
-		if usedWidth+w > width {
-			return s[:i] + strings.Repeat(" ", width-usedWidth)
-		}
-
-		usedWidth += w
-	}
-
-	return s + strings.Repeat(" ", width-usedWidth)
-}
-
-// runeWidth returns the terminal width of a character. It covers the wide blocks of Unicode TR11
-// that occur here.
-func runeWidth(c rune) int {
-	isIn := func(first, last rune) bool { return first <= c && c <= last }
-	isWide := isIn(0x1100, 0x115f) || isIn(0x2e80, 0xa4cf) || isIn(0xac00, 0xd7a3) || isIn(0xf900, 0xfaff) ||
-		isIn(0xfe30, 0xfe6f) || isIn(0xff00, 0xff60) || isIn(0xffe0, 0xffe6) || isIn(0x20000, 0x3fffd)
-	if isWide {
-		return 2
-	}
-
-	return 1
+	return terminal.FillRight(terminal.Truncate(s, width, ""), width)
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -2,13 +2,14 @@ package photo
 
 import (
 	"encoding/binary"
-	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/common"
 	"github.com/makiuchi-d/gozxing/common/reedsolomon"
 	"github.com/makiuchi-d/gozxing/qrcode/decoder"
+	"golang.org/x/text/encoding/unicode/utf32"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
@@ -209,14 +210,14 @@ func decodeCharset(eci int, b []byte) (text string, ok bool) {
 		utf32LE = 35
 	)
 	switch eci {
-	case gb2312, gbk, gb18030:
+	case gb2312, gbk, gb18030: // gozxing knows only the first, and refuses a whole code with either of the others
 		return charset.GBK.Decode(b)
 	case utf16LE:
 		return charset.DecodeUTF16(b, binary.LittleEndian)
 	case utf32BE:
-		return decodeUTF32(b, binary.BigEndian)
+		return decodeUTF32(b, utf32.BigEndian)
 	case utf32LE:
-		return decodeUTF32(b, binary.LittleEndian)
+		return decodeUTF32(b, utf32.LittleEndian)
 	}
 
 	characterSet, _ := common.GetCharacterSetECIByValue(eci) // nil on error
@@ -228,15 +229,8 @@ func decodeCharset(eci int, b []byte) (text string, ok bool) {
 	return text, err == nil
 }
 
-func decodeUTF32(b []byte, order binary.ByteOrder) (text string, ok bool) {
-	var out []byte
-	for unit := range slices.Chunk(b, 4) {
-		if len(unit) < 4 || !utf8.ValidRune(rune(order.Uint32(unit))) {
-			return "", false
-		}
-
-		out = utf8.AppendRune(out, rune(order.Uint32(unit)))
-	}
-
-	return string(out), true
+// decodeUTF32 treats U+FFFD as invalid, because the decoder puts it in the place of invalid code units.
+func decodeUTF32(b []byte, order utf32.Endianness) (text string, ok bool) {
+	text, err := utf32.UTF32(order, utf32.IgnoreBOM).NewDecoder().String(string(b))
+	return text, err == nil && !strings.ContainsRune(text, utf8.RuneError)
 }
