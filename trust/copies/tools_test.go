@@ -125,6 +125,8 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		}
 
 		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
+
+		// Without -format, ZXingReader sometimes also finds a linear barcode among the modules.
 		scanned := dir.runCommand(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")
 		for _, shown := range []string{picture, scanned} {
 			c, err := formats.Read(shown, nil)

@@ -148,6 +148,7 @@ func TestSimulatedPhotos(t *testing.T) {
 				t.Fatal(err)
 			}
 
+			// Without -format, ZXingReader sometimes also finds a linear barcode among the modules.
 			out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output())
 			if bytes.Contains(out, []byte(text)) {
 				theirs++

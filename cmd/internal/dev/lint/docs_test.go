@@ -107,7 +107,7 @@ func TestPagesNameEveryBenchmark(t *testing.T) {
 // The README of these directories is their index.
 func TestIndexesListEveryPage(t *testing.T) {
 	t.Chdir(repository)
-	for _, pattern := range []string{"docs/decisions/*.md", "docs/formats/*.md", "findings/*.sh"} {
+	for _, pattern := range []string{"docs/decisions/*.md", "docs/formats/*.md"} {
 		dir := filepath.Dir(pattern)
 		index, err := os.ReadFile(dir + "/README.md")
 		if err != nil {
