@@ -49,7 +49,7 @@ func BundleTasks(dir string, states []api.NodeState) (found []tasks.Task) {
 
 	if len(c.Unreported) > 0 {
 		addTask(fmt.Sprintf("cannot tell which bundle runs on %s", joinNames(c.Unreported)),
-			"Once these nodes run release 1.3 or later, run `hutong province pack`, and install the bundles.")
+			"Run `hutong province pack`, and install the bundles.")
 	}
 
 	return found

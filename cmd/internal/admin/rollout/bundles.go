@@ -21,7 +21,7 @@ type BundleComparison struct {
 	// Stale machines have reported no bundle, and their bundle in the key directory is out of date.
 	Stale []string
 
-	// Unreported nodes have responded, but they or their bundles are older than release 1.3.
+	// Unreported nodes have responded, but do not say which bundle they run.
 	Unreported []string
 	// NotAsked nodes are not among those whose state was compared.
 	NotAsked []string
@@ -119,7 +119,7 @@ func (r *Report) RecordBundles(d Display, p *province.Province, nodes *Nodes) {
 
 	r.recordNeededBundles(c, p)
 	if len(c.Unreported) > 0 {
-		d.Warnf("warning: cannot tell which bundle runs on %s until release 1.3 and a new bundle from `hutong province pack` are installed there\n",
+		d.Warnf("warning: cannot tell which bundle runs on %s until a new bundle from `hutong province pack` is installed there\n",
 			joinNames(c.Unreported))
 	}
 
@@ -164,16 +164,9 @@ func hasUnpublishedOperatorKey(p *province.Province) bool {
 
 func joinNames(names []string) string { return strings.Join(names, ", ") }
 
-// hasBundlesToWrite reports whether writeBundles will need the keys.
-func (r *run) hasBundlesToWrite() bool {
-	c, err := CompareBundles(r.province, r.nodes.states())
-	return err == nil && c.needsWriting() // RecordBundles reports the error
-}
-
 // writeBundles writes what the nodes need in order to run the draft. It asks for the passphrase only if
 // a bundle is missing, because a second signer may not have the key directory's.
-func (r *run) writeBundles() error {
-	p := r.province
+func (r *run) writeBundles(p *province.Province) error {
 	c, err := CompareBundles(p, r.nodes.states())
 	if err != nil || !c.mayWrite() {
 		return nil // RecordBundles reports both

@@ -31,7 +31,7 @@ func useCopyFromBeforeRotation(w *world) {
 	w.useKeyDir("copy")
 }
 
-func runOldRelease(w *world) { w.nodes[1].bundle = nil }
+func reportNoBundle(w *world) { w.nodes[1].bundle = nil }
 
 func addMirror(w *world) {
 	must(w.p.PutMirror(access.Principal{Name: "pudong"}, protector))
@@ -101,13 +101,13 @@ func TestPublishNamesTheNodesThatNeedABundle(t *testing.T) {
 				absentText: "wrote",
 			},
 		},
-		"a node runs release 1.2": {
-			prepare: runOldRelease,
+		"a node reports no bundle": {
+			prepare: reportNoBundle,
 			want:    want{outcome: inForce, text: "warning: cannot tell which bundle runs on node-2 until"},
 		},
-		"the setting of a node on release 1.2 has changed": {
+		"the setting of a node that reports no bundle has changed": {
 			prepare: func(w *world) {
-				runOldRelease(w)
+				reportNoBundle(w)
 				changeSecondNode(w)
 			},
 			want: want{outcome: stepRemains, text: "changes the bundle of node-2; run `hutong province pack`"},
@@ -200,13 +200,13 @@ func TestBundleTasks(t *testing.T) {
 		"an old copy": {
 			func(w *world) {
 				useCopyFromBeforeRotation(w)
-				runOldRelease(w)
+				reportNoBundle(w)
 			},
 			[]string{"another copy of the key directory has made the bundle of node-1, node-3"},
 		},
-		"a changed setting on release 1.2": {
+		"a changed setting on a node that reports no bundle": {
 			func(w *world) {
-				runOldRelease(w)
+				reportNoBundle(w)
 				changeSecondNode(w)
 			},
 			[]string{"the draft changes the bundle of node-2", "cannot tell which bundle runs on node-2"},

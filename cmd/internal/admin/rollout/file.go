@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -16,30 +15,30 @@ import (
 )
 
 // publishToFile signs the documents offline and writes them to --out.
-func (r *run) publishToFile() error {
+func (r *run) publishToFile(p *province.Province) error {
 	if _, err := os.Stat(filepath.Dir(r.OutFile)); err != nil { // fail before a document number is used up
 		return err
 	}
 
-	if err := r.checkCanPublishOffline(); err != nil {
+	if err := r.checkCanPublishOffline(p); err != nil {
 		return err
 	}
 
-	hadPublished := r.province.TrustList.HasPublishedInEpoch() // before this run's list counts as published
-	if err := r.runSteps(r.publishTrustList); err != nil {
+	hadPublished := p.TrustList.HasPublishedInEpoch() // before this run's list counts as published
+	if err := r.planAndExecute(p); err != nil {
 		return err
 	}
 
 	publication := &province.Publication{
-		Province:     r.province.Code,
-		NationalList: r.province.NationalList,
+		Province:     p.Code,
+		NationalList: p.NationalList,
 		TrustList:    r.Docs.List,
 		Settings:     r.Docs.Settings,
 	}
-	pendingList, _ := r.province.TrustList.PendingList()
-	if r.province.TrustList.MatchesDraft(pendingList) && !r.SettingsOnly {
+	pendingList, _ := p.TrustList.PendingList()
+	if p.TrustList.MatchesDraft(pendingList) && !r.SettingsOnly {
 		publication.PendingList = pendingList
-		if err := r.province.TrustList.MarkPendingSent(); err != nil {
+		if err := p.TrustList.MarkPendingSent(); err != nil {
 			return err
 		}
 	}
@@ -49,9 +48,9 @@ func (r *run) publishToFile() error {
 	}
 
 	publication.ContinuesEpoch = hadPublished
-	publication.SentListDigests = r.province.TrustList.SentListDigests()
+	publication.SentListDigests = p.TrustList.SentListDigests()
 	publication.IsPartial = len(r.Problems) > 0
-	r.RecordBundles(r.Display, r.province, nil)
+	r.RecordBundles(r.Display, p, nil)
 	r.Display.Printf("This machine cannot ask the nodes which bundles they run. If you have written new bundles, remember to install them.\n")
 	return r.writePublication(publication)
 }
@@ -128,36 +127,16 @@ func (r *run) publishFromFile(path string, updateKeyDir KeyDirUpdater) error {
 
 	defer r.nodes.Close()
 
-	if err := r.nodes.CheckNoDataLoss(publication.ContinuesEpoch || wasInForce, wasInForce); err != nil {
+	if r.listInForce, err = r.fetchListInForce(publication); err != nil {
 		return err
 	}
 
-	// Another copy of the file got the signatures.
-	if publication.PendingList != nil && r.nodes.TrustListDigestInForce() == publication.PendingList.Digest {
-		publication.TrustList = publication.PendingList
-		publication.PendingList = nil
+	if publication, err = planFile(*publication, r.cluster, wasInForce); err != nil {
+		return err
 	}
 
 	if publication.PendingList != nil {
 		r.reportMissingSignatures(publication, path)
-	}
-
-	if publication.TrustList != nil {
-		r.listInForce, err = r.nodes.FetchTrustList(r.ctx, r.nodes.TrustListDigestInForce(), publication.TrustList)
-		if err != nil {
-			return err
-		}
-
-		// The key directory is not out of date if it is merely unaware that its own list was
-		// completed elsewhere.
-		isFromSameDir := r.listInForce != nil && slices.Contains(publication.SentListDigests, r.listInForce.Digest)
-		if isFromSameDir && r.listInForce.CheckFollows(publication.TrustList) == nil {
-			publication.TrustList = r.listInForce
-		}
-
-		if err := checkFileNotOutdated(publication.TrustList, r.listInForce); err != nil {
-			return err
-		}
 	}
 
 	r.sendPublication(publication)
@@ -170,7 +149,21 @@ func (r *run) publishFromFile(path string, updateKeyDir KeyDirUpdater) error {
 			"the file contains only part of the draft; run `hutong province publish --out FILE` in the key directory again")
 	}
 
-	return r.awaitConfirmation()
+	r.awaitConfirmation()
+	return nil
+}
+
+// fetchListInForce returns the nodes' trust list, or nil if they have none or publication has none for them.
+func (r *run) fetchListInForce(publication *province.Publication) (*list.Document, error) {
+	digest := r.nodes.TrustListDigestInForce()
+	switch {
+	case publication.PendingList != nil && publication.PendingList.Digest == digest:
+		return r.nodes.FetchTrustList(r.ctx, digest, publication.PendingList)
+	case publication.TrustList != nil:
+		return r.nodes.FetchTrustList(r.ctx, digest, publication.TrustList)
+	}
+
+	return nil, nil
 }
 
 // sendPublication sends the documents in publication. If a document cannot be sent, it records the
@@ -243,7 +236,7 @@ func (r *run) signPendingList(publication *province.Publication) error {
 		}
 	}
 
-	if err := r.askForApproval(preview); err != nil {
+	if err := r.askForApproval(preview, true); err != nil {
 		return err
 	}
 
@@ -254,28 +247,4 @@ func (r *run) signPendingList(publication *province.Publication) error {
 
 	r.recordSigningProgress(progress)
 	return nil
-}
-
-// checkFileNotOutdated refuses a file whose trust list does not continue listInForce, which may be
-// nil. Such a file may come from an old copy of the key directory. Its settings do not refer to a
-// predecessor, so the nodes would accept them as soon as their number is high enough.
-func checkFileNotOutdated(fileList, listInForce *list.Document) error {
-	if listInForce == nil {
-		return nil
-	}
-
-	if err := fileList.CheckFollows(listInForce); err != nil {
-		return outdatedFileError(err)
-	}
-
-	if err := fileList.CheckKeepsHistory(listInForce); err != nil {
-		return outdatedFileError(err)
-	}
-
-	return nil
-}
-
-func outdatedFileError(cause error) error {
-	return fmt.Errorf("%w; the file or its key directory is older than what the nodes have; use the newest one, or take the directory to a machine that can reach the nodes and run `hutong province discard --restore`",
-		cause)
 }

@@ -3,6 +3,7 @@ package rollout
 import (
 	"slices"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -56,18 +57,26 @@ func (r *run) checkKeysInstalled(trustList *list.Document) error {
 		return nil
 	}
 
-	if r.province != nil { // new bundles help only if the key directory has the key
-		if err := r.province.CheckSubjectKeys(trustList); err != nil {
-			return err
-		}
-	}
-
 	return trust.Refuse(
 		trust.NotReady,
 		"%s does not have the new subject or encryption key; install the bundles with `hutong node install`, then publish again; "+
 			"if the trust list cannot wait, such as after a key theft, run the command again with --before-install",
 		nodeID,
 	)
+}
+
+// checkDraftKeysInstalled is checkKeysInstalled for a list of p. New bundles help only if p has the key.
+func (r *run) checkDraftKeysInstalled(p *province.Province, trustList *list.Document) error {
+	missingErr := r.checkKeysInstalled(trustList)
+	if missingErr == nil {
+		return nil
+	}
+
+	if err := p.CheckSubjectKeys(trustList); err != nil {
+		return err
+	}
+
+	return missingErr
 }
 
 // bundleInstallWarnings tells the signer of nextList which bundles the nodes need.

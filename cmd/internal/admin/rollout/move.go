@@ -24,24 +24,12 @@ func (s *Nodes) checkHasMovedData(p *province.Province) error {
 
 // checkCanPublishOffline refuses to write the first trust list after a move to a file, because
 // checkHasMovedData needs the node.
-func (r *run) checkCanPublishOffline() error {
-	_, isUnfinished, err := r.province.UnfinishedMove()
+func (r *run) checkCanPublishOffline(p *province.Province) error {
+	_, isUnfinished, err := p.UnfinishedMove()
 	if err != nil || !isUnfinished || r.SettingsOnly {
 		return err
 	}
 
 	return trust.Refuse(trust.NotReady,
 		"the first trust list after a move must go to the node directly; install the bundle, and run `hutong province publish` without --out")
-}
-
-// publishBeforeMove publishes only the settings, which may remove a stolen token. The node would
-// refuse the lists of the new federation.
-func (r *run) publishBeforeMove() error {
-	if err := r.runStep(r.publishSettings); err != nil {
-		return err
-	}
-
-	r.AddPending(
-		"the node has not moved yet, so no trust list was published; run `hutong node install BUNDLE` on its machine, and publish again")
-	return r.awaitConfirmation()
 }

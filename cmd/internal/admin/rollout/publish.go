@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
@@ -35,19 +34,21 @@ type Options struct {
 	AllowUninstalledKeys bool // publish a key that a node does not have yet
 }
 
-// A run holds the state of one publication. A failure to publish the settings does not block the
-// trust list, or vice versa, because either may remove a stolen key or token.
+// A run carries out one publication. A failure to publish the settings does not block the trust list,
+// or vice versa, because either may remove a stolen key or token.
 type run struct {
 	Options
 	Report
+	cluster
 
-	ctx               context.Context
-	province          *province.Province // nil if a file is published
-	nodes             *Nodes             // nil with OutFile
-	listInForce       *list.Document     // on the nodes when the run began
-	hadNonRenewalWork bool
-	// areSettingsConfirmed is set if all changes to the settings come from BeforeSigningList.
-	areSettingsConfirmed bool
+	ctx context.Context
+}
+
+// A cluster is what a publication has found at the nodes. It is zero with OutFile.
+type cluster struct {
+	nodes       *Nodes
+	listInForce *list.Document // when the run began
+	removalsErr error          // why the draft still has entries that were removed on the nodes
 }
 
 // Publish signs what has changed in the draft of p, or else a renewal of the trust list, and sends
@@ -61,12 +62,12 @@ func Publish(ctx context.Context, p *province.Province, opts Options) (*Report, 
 		return nil, province.ErrNoNationalList
 	}
 
-	r := &run{Options: opts, ctx: ctx, province: p}
+	r := &run{Options: opts, ctx: ctx}
 	if opts.OutFile != "" {
-		return r.finish(r.publishToFile())
+		return r.finish(r.publishToFile(p))
 	}
 
-	return r.finish(r.publishToNodes())
+	return r.finish(r.publishToNodes(p))
 }
 
 // finish returns the result of a run that has ended with err.
@@ -97,105 +98,119 @@ func (r *run) connect(provinceCode trust.Province) (isConnected bool, err error)
 
 	r.nodes.Close()
 	r.CompareNodesAndPeers(r.nodes)
-	if r.province != nil {
-		r.AddFailure(ErrNotConfirmed,
-			"nothing was signed; on an offline machine, use `hutong province publish --out FILE`")
-	}
-
 	return false, nil
 }
 
-func (r *run) publishToNodes() error {
-	if isConnected, err := r.connect(r.province.Code); !isConnected {
+func (r *run) publishToNodes(p *province.Province) error {
+	isConnected, err := r.connect(p.Code)
+	if err != nil {
 		return err
+	}
+
+	if !isConnected {
+		r.AddFailure(ErrNotConfirmed,
+			"nothing was signed; on an offline machine, use `hutong province publish --out FILE`")
+		return nil
 	}
 
 	defer r.nodes.Close()
 
-	if r.nodes.IsAwaitingMove(r.province) {
-		return r.publishBeforeMove()
-	}
-
-	r.AddError(r.nodes.ImportNationalLists(r.ctx, r.province))
-	lastList := r.province.TrustList.LastPublished()
-	listInForce, err := r.nodes.FetchTrustList(r.ctx, r.nodes.TrustListDigestInForce(), lastList)
-	if err != nil {
+	if err := r.updateKeyDir(p); err != nil {
 		return err
 	}
 
-	r.listInForce = listInForce
-	if IsKeyDirOutdated(r.province, listInForce) {
-		return ListBehindError(listInForce)
+	if !areListsFirst(p, r.Options, r.nodes) {
+		r.removalsErr = r.dropRemovedEntries(p)
 	}
 
-	if err := r.province.TrustList.RecordConfirmed(listInForce); err != nil {
+	if err := r.planAndExecute(p); err != nil {
 		return err
 	}
 
-	// Settings alone may still be published, because they may remove a stolen token.
-	dataLossErr := r.nodes.checkHasMovedData(r.province)
-	if dataLossErr == nil {
-		dataLossErr = r.nodes.CheckNoDataLoss(
-			r.province.TrustList.HasPublishedInEpoch(),
-			r.province.TrustList.IsLastListConfirmed(),
-		)
+	r.awaitConfirmation()
+	if r.ctx.Err() != nil {
+		return nil // finish reports it
 	}
 
-	if dataLossErr != nil && !r.SettingsOnly {
-		return dataLossErr
+	// The bundles come last, so that they contain the new settings and cannot delay an urgent list.
+	if err := r.writeBundles(p); err != nil {
+		r.AddError(fmt.Errorf("writing the bundles: %w; fix the problem, then run `hutong province pack`", err))
 	}
 
-	r.hadNonRenewalWork = r.hasBundlesToWrite()
-	err = r.runSteps(func() error {
-		r.AddError(r.sendNationalList(r.province.NationalList))
-		if dataLossErr != nil {
-			return dataLossErr
-		}
-
-		return r.publishTrustList()
-	})
-	if err != nil {
-		return err
-	}
-
-	return r.awaitConfirmation()
-}
-
-// runSteps publishes the settings and calls publishLists, each as in runStep.
-func (r *run) runSteps(publishLists func() error) error {
-	steps := []func() error{r.publishSettings, publishLists}
-	if r.BeforeSigningList != nil {
-		slices.Reverse(steps)
-	}
-
-	for _, step := range steps {
-		if err := r.runStep(step); err != nil {
-			return err
-		}
-	}
-
+	r.RecordBundles(r.Display, p, r.nodes)
 	return nil
 }
 
-// awaitConfirmation waits for the nodes, reports on each, and writes the bundles that they need.
-func (r *run) awaitConfirmation() error {
+// updateKeyDir fetches the lists that the nodes have, and records them in p. It refuses an outdated
+// copy of the key directory.
+func (r *run) updateKeyDir(p *province.Province) (err error) {
+	if r.nodes.IsAwaitingMove(p) {
+		return nil // the nodes have the lists of the former federation
+	}
+
+	r.AddError(r.nodes.ImportNationalLists(r.ctx, p))
+	r.listInForce, err = r.nodes.FetchTrustList(r.ctx, r.nodes.TrustListDigestInForce(), p.TrustList.LastPublished())
+	if err != nil {
+		return err
+	}
+
+	if IsKeyDirOutdated(p, r.listInForce) {
+		return ListBehindError(r.listInForce)
+	}
+
+	return p.TrustList.RecordConfirmed(r.listInForce)
+}
+
+// planAndExecute decides what p has to publish, and then signs and delivers it.
+func (r *run) planAndExecute(p *province.Province) error {
+	plan, err := planPublication(p, r.Options, r.cluster)
+	if err != nil {
+		return err
+	}
+
+	if plan.areListsFirst {
+		return r.publishListsFirst(p, plan)
+	}
+
+	if err := r.recordStep(r.publishSettings(p, plan.settings)); err != nil {
+		return err
+	}
+
+	if plan.isBeforeMove {
+		r.AddPending(
+			"the node has not moved yet, so no trust list was published; run `hutong node install BUNDLE` on its machine, and publish again")
+		return nil
+	}
+
+	return r.recordStep(r.publishLists(p, plan, nil))
+}
+
+// publishListsFirst plans the settings after the lists, because BeforeSigningList adds to them.
+func (r *run) publishListsFirst(p *province.Province, plan *plan) error {
+	var areSettingsConfirmed bool // all their changes come from BeforeSigningList
+	err := r.publishLists(p, plan, func() error {
+		hadNoChanges := areSettingsUnchanged(p)
+		err := r.BeforeSigningList()
+		areSettingsConfirmed = hadNoChanges && err == nil
+		return err
+	})
+	if err := r.recordStep(err); err != nil {
+		return err
+	}
+
+	r.removalsErr = r.dropRemovedEntries(p)
+	settings := planSettings(p, r.Options, r.cluster)
+	settings.isConfirmed = areSettingsConfirmed
+	return r.recordStep(r.publishSettings(p, settings))
+}
+
+// awaitConfirmation waits for the nodes, and reports on each.
+func (r *run) awaitConfirmation() {
 	r.nodes.waitForDocs(r.ctx, r.Docs)
 	r.CompareNodesAndPeers(r.nodes)
 	if r.Docs.Settings != nil {
 		r.RecordRemovedAccessEntries(r.nodes)
 	}
-
-	if r.province == nil || r.ctx.Err() != nil {
-		return nil
-	}
-
-	// The bundles come last, so that they contain the new settings and cannot delay an urgent list.
-	if err := r.writeBundles(); err != nil {
-		r.AddError(fmt.Errorf("writing the bundles: %w; fix the problem, then run `hutong province pack`", err))
-	}
-
-	r.RecordBundles(r.Display, r.province, r.nodes)
-	return nil
 }
 
 // IsKeyDirOutdated reports whether p is out of date because another copy of the key directory has
@@ -215,10 +230,9 @@ func ListBehindError(listInForce *list.Document) error {
 // A signingDeclinedError means that the signer did not confirm. It ends the publication.
 type signingDeclinedError struct{ error }
 
-// runStep runs one part of the publication, and records its failure. It returns an error only after
-// an interruption, or if the signer did not confirm and there is nothing to report.
-func (r *run) runStep(step func() error) error {
-	err := step()
+// recordStep records the result of one part of the publication. It returns an error only after an
+// interruption, or if the signer did not confirm and there is nothing to report.
+func (r *run) recordStep(err error) error {
 	if declinedErr, ok := errors.AsType[signingDeclinedError](err); ok {
 		if len(r.Changes) == 0 && len(r.Problems) == 0 {
 			return declinedErr.error

@@ -248,7 +248,7 @@ func TestPublishReportsEachNode(t *testing.T) {
 			prepare: editThird(func(s *api.NodeState) { s.Settings.InForce.Restart = []string{"records"} }),
 			want:    want{outcome: stepRemains, text: "to apply records; run `systemctl restart hutong`"},
 		},
-		"a node of an older release cannot use a setting": {
+		"a node cannot use a setting": {
 			prepare: editThird(func(s *api.NodeState) {
 				s.Settings.InForce.Restart = []string{api.UnusableSettingsPlaceholder}
 			}),
@@ -258,7 +258,7 @@ func TestPublishReportsEachNode(t *testing.T) {
 			prepare: editThird(func(s *api.NodeState) { s.Settings.InForce.Restart = []string{"stores"} }),
 			want:    want{outcome: stepRemains, text: "install its newest bundle"},
 		},
-		"a new store on release 1.2 needs pack": {
+		"a new store needs pack if the node reports no bundle": {
 			prepare: editThird(func(s *api.NodeState) {
 				s.Settings.InForce.Restart = []string{"stores"}
 				s.Bundle = nil

@@ -20,10 +20,6 @@ func (r *run) sendSettings() error {
 		return nil
 	}
 
-	for _, t := range r.nodes.Reachable() {
-		r.hadNonRenewalWork = r.hadNonRenewalWork || !r.Docs.matchesSettings(t.SettingsState().InForce)
-	}
-
 	r.nodes.ForEachReachable(func(t *Node) {
 		if !r.Docs.matchesSettings(t.SettingsState().InForce) || !t.SettingsState().Replicated {
 			_, t.SettingsErr = client.RetryWhileBusy(r.ctx, func() (api.SettingsState, error) {
@@ -68,7 +64,6 @@ func (r *run) sendNationalList(nationalList *national.Document) error {
 // sendTrustList sends trustList unless it is in force.
 func (r *run) sendTrustList(trustList *list.Document) error {
 	if r.nodes.TrustListDigestInForce() != trustList.Digest {
-		r.hadNonRenewalWork = true
 		submit := func(token string) error {
 			return r.nodes.submitList(r.ctx, func(n *client.Client) (api.ListAccepted, error) {
 				return r.uploadTrustList(n, token, trustList)

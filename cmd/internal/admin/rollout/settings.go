@@ -1,8 +1,6 @@
 package rollout
 
 import (
-	"slices"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
@@ -26,102 +24,62 @@ type SettingsPreview struct {
 	Access          []access.Principal
 }
 
-// publishSettings signs new settings if the draft differs from the last signed settings, and then
-// sends the newest settings.
-func (r *run) publishSettings() error {
-	lastSettings, err := r.province.LastSettings()
-	if err != nil {
+// publishSettings signs new settings if the plan says so, and then sends the newest settings.
+func (r *run) publishSettings(p *province.Province, plan *settingsPlan) error {
+	if plan.err != nil {
+		return plan.err
+	}
+
+	if plan.preview == nil {
+		r.Docs.Settings = plan.last
+		return r.sendSettings()
+	}
+
+	if err := r.signSettings(p, plan); err != nil {
 		return err
 	}
 
-	var overwrittenNumber uint64 // the number of another copy's settings, with --overwrite-settings
-	var restoredAt trust.Time
-	if r.nodes != nil {
-		if nodeAhead := r.nodes.NodeWithNewerSettings(lastSettings); nodeAhead != nil {
-			if !r.OverwriteSettings {
-				r.hadNonRenewalWork = true
-				return SettingsBehindError(nodeAhead)
-			}
-
-			overwrittenNumber = nodeAhead.SettingsState().InForce.Number
-		}
-
-		for _, t := range r.nodes.Reachable() {
-			restoredAt = max(restoredAt, t.SettingsState().Restored)
-		}
-
-		if err := r.dropRemovedEntries(); err != nil {
-			return err
-		}
-	}
-
-	draftSettings, err := r.province.DraftSettings()
-	if err != nil {
-		return err
-	}
-
-	prevSettings := lastSettings
-	changes := province.SettingsChanges(lastSettings, draftSettings, r.ShowAllChanges)
-
-	// If the nodes have diverged from lastSettings, changes does not describe the difference from
-	// what was in force.
-	nodesDiverged := overwrittenNumber > 0 || !restoredAt.IsZero()
-	needsSignature := len(changes) > 0 || r.SettingsOnly || nodesDiverged ||
-		!r.province.IsSignedByCurrentKey(lastSettings)
-	if needsSignature {
-		r.hadNonRenewalWork = true
-		preview := &SettingsPreview{
-			Province:    r.province.Code,
-			Changes:     changes,
-			RestoredAt:  restoredAt,
-			Overwrites:  overwrittenNumber > 0,
-			Warnings:    province.SettingsWarnings(lastSettings, draftSettings, r.province.NationalList),
-			HasOperator: slices.ContainsFunc(draftSettings.Access, access.Principal.IsOperator),
-		}
-		if nodesDiverged {
-			preview.MayUndoRemovals = true
-			preview.Access = draftSettings.Access
-		}
-
-		r.Signer.ShowSettings(preview)
-		protector, err := r.Signer.Protector()
-		if err != nil {
-			return err
-		}
-
-		if !r.areSettingsConfirmed || nodesDiverged {
-			if err := r.Signer.Confirm(); err != nil {
-				return signingDeclinedError{err}
-			}
-		}
-
-		lastSettings, err = r.province.SignSettings(draftSettings, overwrittenNumber, protector, now())
-		if err != nil {
-			return err
-		}
-
-		r.Changes = append(changes, phrase.New("signed province settings %d", lastSettings.Number))
-	}
-
-	r.Docs.Settings = lastSettings
 	lockoutErr := r.sendSettings()
-	if lockoutErr != nil && lastSettings != prevSettings { // no node accepted the new settings
+	if lockoutErr != nil { // no node accepted the new settings
 		r.Changes = nil
-		r.AddError(r.province.RevertSettings(prevSettings))
+		r.AddError(p.RevertSettings(plan.last))
 	}
 
 	return lockoutErr
 }
 
+func (r *run) signSettings(p *province.Province, plan *settingsPlan) error {
+	r.Signer.ShowSettings(plan.preview)
+	protector, err := r.Signer.Protector()
+	if err != nil {
+		return err
+	}
+
+	if !plan.isConfirmed || plan.preview.MayUndoRemovals {
+		if err := r.Signer.Confirm(); err != nil {
+			return signingDeclinedError{err}
+		}
+	}
+
+	signed, err := p.SignSettings(plan.draft, plan.overwrittenNumber, protector, now())
+	if err != nil {
+		return err
+	}
+
+	r.Docs.Settings = signed
+	r.Changes = append(plan.preview.Changes, phrase.New("signed province settings %d", signed.Number))
+	return nil
+}
+
 // areSettingsUnchanged reports whether the draft of the settings is known to equal the last signed
-// settings. publishSettings reports any error.
-func (r *run) areSettingsUnchanged() bool {
-	lastSettings, err := r.province.LastSettings()
+// settings. planSettings reports any error.
+func areSettingsUnchanged(p *province.Province) bool {
+	lastSettings, err := p.LastSettings()
 	if err != nil {
 		return false
 	}
 
-	draftSettings, err := r.province.DraftSettings()
+	draftSettings, err := p.DraftSettings()
 	return err == nil && len(province.SettingsChanges(lastSettings, draftSettings, false)) == 0
 }
 
@@ -134,7 +92,20 @@ func SettingsBehindError(nodeAhead *Node) error {
 
 // dropRemovedEntries deletes from the draft the entries that operators have removed on the nodes.
 // If it cannot read the removals, RecordRemovedAccessEntries reports them later.
-func (r *run) dropRemovedEntries() error {
+func (r *run) dropRemovedEntries(p *province.Province) error {
+	if r.nodes == nil {
+		return nil
+	}
+
+	lastSettings, err := p.LastSettings()
+	if err != nil {
+		return err
+	}
+
+	if r.nodes.NodeWithNewerSettings(lastSettings) != nil && !r.OverwriteSettings {
+		return nil // planSettings refuses this copy of the key directory
+	}
+
 	for _, t := range r.nodes.Reachable() {
 		if t.SettingsState().InForce.Removals.IsZero() {
 			continue
@@ -149,7 +120,7 @@ func (r *run) dropRemovedEntries() error {
 			return nil
 		}
 
-		droppedEntries, err := r.province.ApplyAccessRemovals(nodeSettings.Removals)
+		droppedEntries, err := p.ApplyAccessRemovals(nodeSettings.Removals)
 		if err != nil {
 			return err
 		}

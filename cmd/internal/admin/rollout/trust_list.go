@@ -11,22 +11,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// publishTrustList first delivers any fully signed list. It then signs the draft, or a renewal if
-// one is needed, and delivers the new list.
-func (r *run) publishTrustList() error {
-	listManager := r.province.TrustList
-	if err := r.deliverNewestSignedList(); err != nil {
+// publishLists delivers the lists of the plan. It then signs the draft if that differs from the delivered
+// trust list, or else a renewal if the plan has one. beforeSigning may be nil.
+func (r *run) publishLists(p *province.Province, plan *plan, beforeSigning func() error) error {
+	if plan.nationalList != nil {
+		r.AddError(r.sendNationalList(plan.nationalList))
+	}
+
+	if plan.dataLossErr != nil {
+		return plan.dataLossErr
+	}
+
+	if err := r.deliverList(p, plan.signedList); err != nil {
 		return err
 	}
 
-	if !r.SettingsOnly {
-		listManager.ScheduleListing(now())
-	}
-
-	pendingList, _ := listManager.PendingList()
-	draftChanged := !listManager.MatchesDraft(r.Docs.List)
 	if r.SettingsOnly {
-		if draftChanged {
+		if !p.TrustList.MatchesDraft(r.Docs.List) {
 			r.AddPending(
 				"the draft trust list has changes; run `hutong province publish` without --settings-only")
 		}
@@ -34,57 +35,46 @@ func (r *run) publishTrustList() error {
 		return nil
 	}
 
-	// A run that had other work renews an unchanged list only on request, or when its renewal is
-	// due.
-	nothingToSign := !draftChanged && !listManager.MatchesDraft(pendingList)
-	wantsRenewal := !r.hadNonRenewalWork || r.Renew || r.KeyFile != ""
-	if nothingToSign && !wantsRenewal && !province.IsDueForRenewal(r.Docs.List, now()) {
+	// The draft is compared only now, because the nodes may have refused the list, and because a pending
+	// list keeps ScheduleListing from changing the draft.
+	p.TrustList.ScheduleListing(now())
+	pendingList, _ := p.TrustList.PendingList()
+	hasChanges := !p.TrustList.MatchesDraft(r.Docs.List) || p.TrustList.MatchesDraft(pendingList)
+	if !hasChanges && !plan.renewsList {
 		return nil
 	}
 
-	r.raiseCoverageStarts()
-	nextList, err := listManager.ListToSign(now(), r.LifetimeDays)
+	return r.signAndDeliverList(p, beforeSigning)
+}
+
+func (r *run) signAndDeliverList(p *province.Province, beforeSigning func() error) error {
+	r.raiseCoverageStarts(p)
+	nextList, err := p.TrustList.ListToSign(now(), r.LifetimeDays)
 	if err != nil {
 		return err
 	}
 
-	if err := r.checkKeysInstalled(nextList); err != nil {
+	if err := r.checkDraftKeysInstalled(p, nextList); err != nil {
 		return err
 	}
 
-	preview := PreviewList(r.Display, listManager.LastPublished(), nextList, r.province.NationalList)
-	preview.Warnings = append(preview.Warnings, r.bundleInstallWarnings(listManager.LastPublished(), nextList)...)
-	if _, isMoving, _ := r.province.UnfinishedMove(); isMoving { // an earlier check has reported any error
-		preview.Warnings = append(preview.Warnings,
-			phrase.New("the new epoch is part of the move, and drops no status; the counters stay closed until you sign"))
-	}
-
-	if pendingList != nil && pendingList.Digest != nextList.Digest {
-		preview.Warnings = append(preview.Warnings,
-			phrase.New("this replaces trust list %d (%s), which is outdated and not fully signed; its signers must sign again",
-				pendingList.Number, pendingList.Digest.Short()))
-	}
-
-	if err := r.askForApproval(preview); err != nil {
+	if err := r.askForApproval(r.previewNextList(p, nextList), r.hasListKey(p)); err != nil {
 		return err
 	}
 
-	keys, err := r.openListKeys()
+	keys, err := r.openListKeys(p)
 	if err != nil {
 		return err
 	}
 
-	if r.BeforeSigningList != nil {
-		hadNoChanges := r.areSettingsUnchanged()
-		if err := r.BeforeSigningList(); err != nil {
+	if beforeSigning != nil {
+		if err := beforeSigning(); err != nil {
 			return err
 		}
-
-		r.areSettingsConfirmed = hadNoChanges
 	}
 
 	stopWait := r.Display.ShowWait(phrase.New("signing trust list %d", nextList.Number))
-	progress, err := listManager.SignWith(nextList, keys)
+	progress, err := p.TrustList.SignWith(nextList, keys)
 	stopWait()
 	if err != nil {
 		return err
@@ -92,7 +82,7 @@ func (r *run) publishTrustList() error {
 
 	r.recordSigningProgress(progress)
 	if progress.Complete {
-		return r.deliverNewestSignedList()
+		return r.deliverList(p, r.listToDeliver(p))
 	}
 
 	if r.OutFile == "" {
@@ -104,9 +94,26 @@ func (r *run) publishTrustList() error {
 	return nil
 }
 
+func (r *run) previewNextList(p *province.Province, nextList *list.Document) *signing.Preview {
+	preview := PreviewList(r.Display, p.TrustList.LastPublished(), nextList, p.NationalList)
+	preview.Warnings = append(preview.Warnings, r.bundleInstallWarnings(p.TrustList.LastPublished(), nextList)...)
+	if _, isMoving, _ := p.UnfinishedMove(); isMoving { // an earlier check has reported any error
+		preview.Warnings = append(preview.Warnings,
+			phrase.New("the new epoch is part of the move, and drops no status; the counters stay closed until you sign"))
+	}
+
+	if pendingList, _ := p.TrustList.PendingList(); pendingList != nil && pendingList.Digest != nextList.Digest {
+		preview.Warnings = append(preview.Warnings,
+			phrase.New("this replaces trust list %d (%s), which is outdated and not fully signed; its signers must sign again",
+				pendingList.Number, pendingList.Digest.Short()))
+	}
+
+	return preview
+}
+
 // raiseCoverageStarts adds the authorities' first heartbeats to the draft. A failure is only a
 // warning, because the list may be urgent and is correct without them.
-func (r *run) raiseCoverageStarts() {
+func (r *run) raiseCoverageStarts(p *province.Province) {
 	if r.nodes == nil || r.listInForce == nil {
 		return
 	}
@@ -117,7 +124,7 @@ func (r *run) raiseCoverageStarts() {
 		return
 	}
 
-	r.province.TrustList.RaiseCoverageStarts(firstHeartbeats, now())
+	p.TrustList.RaiseCoverageStarts(firstHeartbeats, now())
 }
 
 // PreviewList is province.PreviewList with a display of its progress, because it verifies the
@@ -129,7 +136,7 @@ func PreviewList(d Display, prev, doc *list.Document, nationalList *national.Doc
 
 // askForApproval shows a list to its signer, and asks for the passphrase and then for confirmation,
 // like every command that signs.
-func (r *run) askForApproval(preview *signing.Preview) error {
+func (r *run) askForApproval(preview *signing.Preview, needsPassphrase bool) error {
 	if r.ShowAllChanges {
 		preview.Summary = nil
 	}
@@ -138,7 +145,7 @@ func (r *run) askForApproval(preview *signing.Preview) error {
 		return signingDeclinedError{err}
 	}
 
-	if r.hasListKey() {
+	if needsPassphrase {
 		if _, err := r.Signer.Protector(); err != nil {
 			return err
 		}
@@ -159,14 +166,14 @@ func (r *run) recordSigningProgress(progress *signing.Progress) {
 	}
 }
 
-func (r *run) hasListKey() bool {
-	return r.KeyFile != "" || len(r.province.TrustList.KeyFiles()) > 0
+func (r *run) hasListKey(p *province.Province) bool {
+	return r.KeyFile != "" || len(p.TrustList.KeyFiles()) > 0
 }
 
 // openListKeys opens the available list keys. No key is needed for a list that is written to a
 // file, because other machines can sign it.
-func (r *run) openListKeys() ([]*sm2sig.PrivateKey, error) {
-	if !r.hasListKey() {
+func (r *run) openListKeys(p *province.Province) ([]*sm2sig.PrivateKey, error) {
+	if !r.hasListKey(p) {
 		if r.OutFile == "" {
 			return nil, province.ErrNoListKey
 		}
@@ -179,32 +186,24 @@ func (r *run) openListKeys() ([]*sm2sig.PrivateKey, error) {
 		return nil, err
 	}
 
-	return r.province.TrustList.OpenKeys(r.KeyFile, protector)
+	return p.TrustList.OpenKeys(r.KeyFile, protector)
 }
 
-// deliverNewestSignedList sends the newest fully signed list, unless the nodes already have it, and
-// records it as published. A list that is written to a file counts as published immediately, so
-// that work in the key directory can continue without a confirmation.
-func (r *run) deliverNewestSignedList() error {
-	listManager := r.province.TrustList
-	trustList := listManager.NewestSignedList()
+// deliverList sends a fully signed list, which may be nil, unless the nodes already have it, and records
+// it as published. A list that is written to a file counts as published immediately, so that work in
+// the key directory can continue without a confirmation.
+func (r *run) deliverList(p *province.Province, trustList *list.Document) error {
 	if trustList == nil {
 		return nil
 	}
 
-	isPending := trustList != listManager.LastPublished()
-	epochEnded := !isPending && trustList.Epoch < r.province.NationalEntry().Epoch
-	if epochEnded && r.nodes != nil && r.listInForce == nil {
-		return nil // a rebuilt cluster accepts only the list that continues trustList
-	}
-
-	if err := r.checkKeysInstalled(trustList); err != nil {
+	if err := r.checkDraftKeysInstalled(p, trustList); err != nil {
 		return err
 	}
 
+	isPending := trustList != p.TrustList.LastPublished()
 	if isPending {
-		r.hadNonRenewalWork = true
-		if err := listManager.MarkPendingSent(); err != nil {
+		if err := p.TrustList.MarkPendingSent(); err != nil {
 			return err
 		}
 	}
@@ -212,7 +211,7 @@ func (r *run) deliverNewestSignedList() error {
 	if r.nodes == nil {
 		r.Docs.List = trustList
 		if isPending {
-			return listManager.MarkPublished()
+			return p.TrustList.MarkPublished()
 		}
 
 		return nil
@@ -220,7 +219,7 @@ func (r *run) deliverNewestSignedList() error {
 
 	switch err := r.sendTrustList(trustList); {
 	case err == nil:
-		return listManager.RecordConfirmed(trustList)
+		return p.TrustList.RecordConfirmed(trustList)
 	case !isRefusal(err):
 		return fmt.Errorf("sending trust list %d: %w; run `hutong province publish` again when the cluster is ready; `hutong doctor` explains why it is not ready",
 			trustList.Number, err)
