@@ -62,7 +62,7 @@ func (s *store) countHeldRows(
 	now trust.Time,
 ) (counts pendingCounts, _ error) {
 	for r := range v.rows(tablePending) {
-		if r.FirstSeenPass <= afterPass || isExemptFromLimit(r) {
+		if r.FirstSeenPass <= afterPass || v.isExemptFromLimit(r) {
 			continue
 		}
 
@@ -71,7 +71,7 @@ func (s *store) countHeldRows(
 			continue
 		}
 
-		d := rules.Decide(r, v.View, now)
+		d := v.decide(r, now)
 		if s.holds(r, d.Effect) {
 			counts.add(r, &d)
 		}
@@ -88,12 +88,12 @@ func (s *store) countHeldRows(
 	return counts, errors.Join(v.err, ctx.Err())
 }
 
-func isExemptFromLimit(r *rules.Row) bool {
+func (v *storeView) isExemptFromLimit(r *rules.Row) bool {
 	switch {
 	case r.IsOrphan:
 		return true // see holdOrphans
 	case r.IsLicenceKey():
-		return !r.WasProposed // the key's files count instead
+		return !v.wasProposed(r) // the key's files count instead
 	}
 
 	return r.HasEmptyName // whichever licence the row means is not listed

@@ -333,7 +333,7 @@ func TestCancelledFileOfUnlistedSigner(t *testing.T) {
 			defer v.close()
 
 			if !v.isEmpty(tableFiles) {
-				t.Error("the file is cached, so release 1.1 would trust it after a rollback")
+				t.Error("the unreadable file is cached")
 			}
 		})
 	}

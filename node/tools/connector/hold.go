@@ -226,32 +226,3 @@ func (t *tenant) applyConfirmation(rowCount int) error {
 
 	return nil
 }
-
-// holdProposedRows makes the changes that release 1.0 has left unapproved or rejected wait for a
-// confirmation. Their rows are still pending, and would otherwise be sent at once.
-func (s *store) holdProposedRows() (err error) {
-	v := s.newView()
-	defer func() { err = errors.Join(err, v.close()) }()
-
-	if v.isEmpty(tableProposed) {
-		return nil
-	}
-
-	s.Pass++
-	w := s.newWriteBatch()
-	for r := range v.rows(tablePending) {
-		r.WasProposed = !r.IsOrphan
-		r.FirstSeenPass = s.Pass
-		w.setRow(tablePending, r)
-		if err := w.commitIfLarge(); err != nil {
-			return err
-		}
-	}
-
-	if v.err != nil {
-		return nil // close reports it
-	}
-
-	w.clearTable(tableProposed)
-	return w.commit(true)
-}

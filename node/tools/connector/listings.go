@@ -249,7 +249,7 @@ func (t *tenant) sendListingBatch(ctx context.Context) (err error) {
 	for key := range v.backlogKeys(t.backlog.cursor) {
 		item := outboxItem{row: &rules.Row{Key: key}, isFromBacklog: true}
 		if r := v.Reconciled(key); r != nil && v.Pending(key) == nil { // a pending row returns by itself
-			if d := rules.Decide(r, v.View, now); v.OnlyLists(r, &d) {
+			if d := v.decide(r, now); v.OnlyLists(r, &d) {
 				item.row = r
 				item.decision = d
 			}

@@ -1,16 +1,10 @@
 package connector
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestCheckAuthority(t *testing.T) {
@@ -40,26 +34,5 @@ func TestCheckAuthority(t *testing.T) {
 				t.Errorf("checkAuthority(%+v) = %v", c, err)
 			}
 		})
-	}
-}
-
-// A refusingSigner reports every batch as malformed.
-type refusingSigner struct {
-	Signer
-	detail string
-}
-
-func (s refusingSigner) Append(context.Context, uint64, []statuslog.Event) error {
-	return &client.ProblemError{Problem: api.Problem{Code: string(trust.Malformed), Detail: s.detail}}
-}
-
-func TestOnlyRefusalByOldNodeAsksForUpgrade(t *testing.T) {
-	const oldNodeDetail = "file: allowed only in an event of kind file or affirmation, which must have exactly one of file and subject"
-	for detail, want := range map[string]bool{oldNodeDetail: true, "the reason is too long": false} {
-		tenant := &tenant{cfg: &Config{Signer: refusingSigner{detail: detail}}}
-		o := outbox{tenant: tenant, items: []outboxItem{{licenceID: exampleIdentifier}}}
-		if got := errors.Is(o.appendBatch(t.Context()), ErrApprovalRequired); got != want {
-			t.Errorf("asks for an upgrade after %q = %v, want %v", detail, got, want)
-		}
 	}
 }

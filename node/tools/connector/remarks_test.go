@@ -3,13 +3,11 @@ package connector
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 var remarkColumns = []string{"reason", "sourceStatusCode"}
@@ -69,37 +67,6 @@ func TestRemarksHoldNothingBack(t *testing.T) {
 			{rows: "abc,revoked,张三 defg,valid", want: "other other other [held] [unconfirmed]"},
 		},
 	}.runWithColumns(t, remarkColumns...)
-}
-
-// Release 1.2 has held three revocations, and a person has confirmed them before the upgrade.
-func TestUpgradeKeepsConfirmation(t *testing.T) {
-	for name, storeAsBefore := range map[string]func(*rules.Row){
-		"stored with its remark": func(r *rules.Row) { r.Reason, r.SourceStatus = "张三", "张三" },
-		"stored with a flaw":     func(r *rules.Row) { r.Flaw = rules.ProblemBadReason },
-	} {
-		t.Run(name, func(t *testing.T) {
-			n := newOfflineConnector(t)
-			n.assertSync(remarkColumns, "abcdefg,valid", "")
-			n.assertSync(remarkColumns, "abc,revoked defg,valid", "other other other [held] [unconfirmed]")
-
-			v := n.store.newView()
-			w := n.store.newWriteBatch()
-			for r := range v.rows(tablePending) {
-				storeAsBefore(r)
-				w.setRow(tablePending, r)
-			}
-
-			trusttest.Must(0, v.close())
-			trusttest.Must(0, w.commit(false))
-
-			recorder := &remarkRecorder{Signer: n}
-			n.cfg.Signer = recorder
-			n.assertSync(remarkColumns, "confirm abc,revoked,张三 defg,valid", "revoked revoked revoked")
-			if published := strings.Join(recorder.remarks, " "); strings.Contains(published, "张三") {
-				t.Errorf("published remarks = %q, want no name", published)
-			}
-		})
-	}
 }
 
 // The node drops a mark that package statement does not know, and the connector could then not lift its own status.

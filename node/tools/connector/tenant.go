@@ -113,7 +113,7 @@ func (c *Connector) openTenant(code string) (*tenant, error) {
 			c.cfg.StateDir, storedName)
 	}
 
-	if err := t.store.holdProposedRows(); err != nil {
+	if err := t.store.migrate(); err != nil {
 		return nil, err
 	}
 

@@ -58,11 +58,6 @@ func Decide(r *Row, v *View, now trust.Time) Decision {
 	d.Events = v.WithCopies(r, d.Events...)
 	d.Effect = v.effectOf(r, h, statusEvent, now)
 	d.StopsLicence = r.IsStatusUnknown() && statusEvent != nil && v.isInForce(r, h, now)
-	if r.WasProposed {
-		isAdverse := d.Effect.IsAdverse || slices.ContainsFunc(d.Events, v.restrictsValidity)
-		d.Effect = Effect{IsAdverse: isAdverse, LiftsStatus: !isAdverse, NeedsConfirmation: true}
-	}
-
 	return d
 }
 
@@ -137,8 +132,8 @@ func (v *View) hasAcceptedExpiry(r *Row, now trust.Time) bool {
 	return reconciled != nil && hasExpired(reconciled.ExpiresAt, now)
 }
 
-// restrictsValidity reports whether a licence could wrongly pass, now or later, until e is logged.
-func (v *View) restrictsValidity(e statuslog.Event) bool {
+// RestrictsValidity reports whether a licence could wrongly pass, now or later, until e is logged.
+func (v *View) RestrictsValidity(e statuslog.Event) bool {
 	logState := new(v.historyOf(e.Kind, e.Subject)).foldState()
 	if e.Kind == statuslog.KindAffirmation && logState.Entry == nil {
 		return false // the file is not valid yet

@@ -64,7 +64,7 @@ func (r *Row) PredatesPolledStatus(prev *Row, passBeforeRead uint64) bool {
 // raises HighWaterMark, or else the time of that edit would count for a later "valid" that has no
 // time of its own.
 func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed bool) {
-	if r.mayHaveExpired(prev) {
+	if r.HasBadExpires { // the licence may have expired
 		r.Flaw = max(r.Flaw, ProblemMalformed)
 	}
 
@@ -90,7 +90,6 @@ func (r Row) InheritFrom(prev, reconciled *Row, pass uint64) (_ Row, changed boo
 	}
 
 	r.FirstSeenPass = prev.FirstSeenPass
-	r.WasProposed = prev.WasProposed
 	return r, !r.hasSameDetails(prev) || !r.hasSameIdentifiers(prev)
 }
 
@@ -122,7 +121,6 @@ func (r Row) asMissing(reconciled *Row, pass uint64) Row {
 
 	if !r.IsMissing { // otherwise the row keeps its pass, which a person may have confirmed
 		r.FirstSeenPass = pass
-		r.WasProposed = false
 	}
 
 	r.IsMissing = true
@@ -206,31 +204,6 @@ func (r *Row) needsLimitCheck(prev *Row) bool {
 	}
 
 	return r.saysValid() && r.ExpiresAt != prev.ExpiresAt
-}
-
-// mayHaveExpired reports whether the status of r is unknown because its expiry date is unreadable. prev
-// may be nil. That always holds for a file, which the log may affirm whatever its row said before.
-func (r *Row) mayHaveExpired(prev *Row) bool {
-	if !r.HasBadExpires {
-		return false
-	}
-
-	return r.HasBadFileExpires || !prev.wasAcceptedWithBadExpiry()
-}
-
-// wasAcceptedWithBadExpiry reports whether r, which may be nil, is stored as release 1.0 stores a valid
-// row with an unreadable expiry date. An upgrade must send nothing for an unchanged table.
-func (r *Row) wasAcceptedWithBadExpiry() bool {
-	if r == nil || !r.isKnownValid() {
-		return false
-	}
-
-	if r.HasBadExpires {
-		return true
-	}
-
-	// Release 1.0 does not record which cell has caused a flaw.
-	return r.Flaw.leavesTermsUnknown() && r.StatedExpiry().IsZero() && !r.HasBadChanged
 }
 
 // expiresBefore reports whether r has an expiry date, and other has a later one or none.

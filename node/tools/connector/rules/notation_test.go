@@ -148,7 +148,6 @@ func (s *situation) storeRow(r Row, isHeld bool) {
 		s.view.InheritFromLog(&stored)
 	}
 
-	stored.WasProposed = r.WasProposed
 	stored.LastAgreedBatch = uint64(len(s.memoryLog))
 	if isHeld {
 		s.pending[r.Key] = &stored
@@ -306,8 +305,6 @@ func setRowFlag(r *Row, flag string) {
 		r.HasEmptyName = true
 	case "stopped":
 		r.IsStopped = true
-	case "proposed":
-		r.WasProposed = true
 	case "as-earlier-revision":
 		r.AffirmsFile = false
 		r.EarlierRangeSubjects = nil
