@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -33,11 +32,6 @@ func authorizeHeartbeat(r *Registry, token string, req statuslog.Heartbeat) erro
 }
 
 func authorizeProposal(r *Registry, token string, req state.OpenProposal) error {
-	// The forwarding node clears IsMachine in such a proposal, so that it does not cap the heartbeat.
-	if strings.HasPrefix(req.IdempotencyKey, statement.ConnectorProposalPrefix) && r.cfg.OfficerOf != nil {
-		req.Officer.IsMachine = req.Officer.IsMachine || r.cfg.OfficerOf(token).IsMachine
-	}
-
 	return r.checkOfficerToken(token, req.Authority, req.Officer)
 }
 

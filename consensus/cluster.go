@@ -67,9 +67,9 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, op
 	return c.registry.write(ctx, state.AcknowledgeLoss{FinishedAt: finishedAt, AcknowledgedBy: operator})
 }
 
-// FinalizeUpgrade raises the cluster version to ClusterVersions.Target. Older builds cannot run in
-// the cluster afterwards. The leader then converts the stored data in the background. It is safe to
-// retry. Refusals: Behind (a member is down, outdated or short of disk space).
+// FinalizeUpgrade raises the cluster version to ClusterVersions.Target. Builds that do not support
+// that version cannot run in the cluster afterwards. It is safe to retry. Refusals: Behind (a member is
+// down, outdated or short of disk space).
 func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
 	return c.registry.write(ctx, members.FinalizeUpgradeRequest{})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/state/liststore"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -22,11 +23,7 @@ func startClusterWithAlteredFindings(
 	findingsVersion uint64,
 	changeAnchor func(*list.Anchor),
 ) (_ *cluster, anchorID string) {
-	c := startCluster(t, 1, func(cfg *Config) {
-		cfg.AuditInterval = time.Minute
-		cfg.MaxClusterVersion = 1 // so that a single command carries the list
-	})
-
+	c := startCluster(t, 1, func(cfg *Config) { cfg.AuditInterval = time.Minute })
 	c.publishInitialLists()
 	province := c.leader().View().Provinces[local]
 	nationalList := c.world.National()
@@ -38,10 +35,22 @@ func startClusterWithAlteredFindings(
 	findings := list.ComputeFindings(misread, province.Entry, nationalList.Roots)
 	findings.Version = findingsVersion
 
-	consensustest.Must(c.leader().leader.Proposer.Propose(t.Context(), &state.PublishTrustList{
+	tx := c.leader().ReadTx()
+	defer tx.Close()
+
+	proposer := c.leader().leader.Proposer
+	envelope, anchors := doc.Envelope()
+	split := liststore.NewSplit(envelope, anchors, len(doc.Compressed()))
+	putBlocks := func(blocks []liststore.Block) error {
+		_, err := proposer.Commit(t.Context(), &state.PutListBlocks{Province: local, Blocks: blocks})
+		return err
+	}
+
+	consensustest.Must(0, split.EachMissing(tx.StoreReader(), local, state.FragmentBytes, putBlocks))
+	consensustest.Must(proposer.Propose(t.Context(), &state.PublishTrustList{
 		Now:      now(),
 		Basis:    state.VerificationBasis{NationalDigest: nationalList.Digest},
-		Raw:      doc.Compressed(),
+		Raw:      state.EncodeManifest(split.Manifest),
 		Metadata: &state.ListMetadata{Facts: *state.NewListFacts(doc, findings), PreviousDigest: province.List.Digest},
 	}))
 

@@ -31,6 +31,7 @@ type Health struct {
 	ClockProblem     string        // why the clock is in doubt; the node then signs nothing
 	IsolationReason  string        // why the node does not participate in its cluster
 	ExclusionReasons string        // why other members exclude this node, even if a majority accepts it
+	MigrationProblem string        // on the leader: why the cluster cannot convert its stored data
 	CanaryLatency    time.Duration // duration of the last or the pending test write
 	ReservedBytes    int64         // bytes of disk space in reserve
 	StoreProblems    store.Problems

@@ -109,8 +109,8 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		older := takeBackup(t, m)
 		older[formatVersionOffset] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "2 is from a release candidate") {
-			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the release that wrote it", err)
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format version is 2, but") {
+			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the version", err)
 		}
 
 		if left := mustList(t, cfg.FS.List, ""); len(left) > 0 {

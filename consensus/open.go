@@ -84,6 +84,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		Now:               cfg.Now,
 		Source:            r.ViewSource,
 		Proposer:          r.leader.Proposer,
+		RaiseToListBlocks: r.memberManager.RaiseToListBlocks,
 		LocalProvince:     cfg.LocalProvince,
 		BacklogLimiter:    r.backlogLimiter,
 		RecoverIfHeadLost: r.leader.Recoverer.RecoverIfHeadLost,

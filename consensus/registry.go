@@ -96,10 +96,10 @@ func (r *Registry) Run(ctx context.Context) error {
 		}
 	})
 
-	conversionCtx, cancel := context.WithCancel(ctx)
+	migrationCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	wg.Go(func() { r.verifier.RunConversion(conversionCtx, r.leader.Proposer.IsReady, r.cfg.Logger) })
+	wg.Go(func() { r.verifier.RunMigration(migrationCtx, r.leader.Proposer.IsReady, r.cfg.Logger) })
 	return r.leader.Run(ctx, r.memberManager)
 }
 
@@ -169,7 +169,14 @@ func (r *Registry) UnhealthyMembers(ctx context.Context) []NodeHealth {
 }
 
 // Health returns the node's condition without accessing the disk.
-func (r *Registry) Health() Health { return r.healthWatcher.health() }
+func (r *Registry) Health() Health {
+	health := r.healthWatcher.health()
+	if r.leader.Proposer.IsReady() {
+		health.MigrationProblem = r.verifier.MigrationProblem()
+	}
+
+	return health
+}
 
 // ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not
 // depend on it.

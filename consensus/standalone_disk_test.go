@@ -90,6 +90,7 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	f.cfg.Exit = func(code int) { exits <- code }
 	r := must(standalone.Open(f.cfg)) // never closed, like the database of a process that exits
 	f.assertNoError(r.AcceptNationalLists(t.Context(), f.RawNationalLists()))
+	f.assertNoError(r.Migrate(t.Context())) // so that the database gets the next write
 	broken.Store(true)
 	if err := r.AcceptUpdate(t.Context(), f.updateRevokingHandles("a")); err == nil {
 		t.Error("AcceptUpdate() succeeded without a sync")

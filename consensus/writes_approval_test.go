@@ -221,19 +221,15 @@ func TestOnlyAProgramsNumberedBatchSkipsApproval(t *testing.T) {
 	})
 }
 
-// A program ("robot") sends a follower a proposal whose officer is not marked as a machine. That is
-// accepted only under a connector's idempotency key.
-func TestFollowerForwardsAProgramsExemptProposal(t *testing.T) {
+// A program ("robot") sends a follower a proposal whose officer is not marked as a machine.
+func TestProgramCannotProposeAsAPerson(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
-		propose := func(key string) error {
-			return f.OpenProposal(WithAccessToken(f.Context(), "robot"), &state.OpenProposal{
-				Authority:      consensustest.Labour,
-				Officer:        state.Officer{Name: "robot"},
-				IdempotencyKey: key,
-				Events:         credentialEvents(statuslog.StatusRevoked, 1),
-			})
-		}
-		f.assertRefused("passing a program off as a person", propose("key"), trust.BadToken)
-		f.assertAccepted("proposing with a connector's key", propose(statement.ConnectorProposalPrefix+"1"))
+		err := f.OpenProposal(WithAccessToken(f.Context(), "robot"), &state.OpenProposal{
+			Authority:      consensustest.Labour,
+			Officer:        state.Officer{Name: "robot"},
+			IdempotencyKey: "hutong-connector-1",
+			Events:         credentialEvents(statuslog.StatusRevoked, 1),
+		})
+		f.assertRefused("passing a program off as a person", err, trust.BadToken)
 	})
 }

@@ -12,8 +12,7 @@ import (
 
 // A program links a file to licence 1 and marks that licence as superseded. Linking the file to
 // licence 2 needs a second officer through AppendEventsNumbered, but not through
-// AppendEventsAcrossVersions. A follower of release 1.0 forwards requests like the former, without
-// checking versions.
+// AppendEventsAcrossVersions.
 func TestFileLeavesSupersededLicenceOnlyAfterCheckOfVersions(t *testing.T) {
 	runWithAllowanceOfThree(t, func(f approvalFixture) {
 		ctx := WithAccessToken(f.Context(), "robot")

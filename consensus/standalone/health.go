@@ -67,7 +67,7 @@ func (r *Registry) Run(ctx context.Context) error {
 
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runAudit(ctx) })
-	wg.Go(func() { r.verifier.RunConversion(ctx, func() bool { return true }, r.cfg.Logger) })
+	wg.Go(func() { r.verifier.RunMigration(ctx, func() bool { return true }, r.cfg.Logger) })
 	for recordedIndex := r.View().AppliedIndex; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():

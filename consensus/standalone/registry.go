@@ -92,9 +92,13 @@ func newRegistry(cfg Config) *Registry {
 	r.runningCtx, r.cancel = context.WithCancelCause(context.Background())
 	r.ViewSource, r.publisher = state.NewSource("", r.deriveViews)
 	r.publisher.MarkCaughtUp() // there is no log that could be ahead of the state
-	r.verifier = accept.New(
-		accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.ViewSource, Proposer: directProposer{r}},
-	)
+	r.verifier = accept.New(accept.Config{
+		Pin:               cfg.Pin,
+		Now:               cfg.now,
+		Source:            r.ViewSource,
+		Proposer:          directProposer{r},
+		RaiseToListBlocks: r.raiseToListBlocks,
+	})
 	r.closeOnce = sync.OnceValue(r.shutDown)
 	return r
 }

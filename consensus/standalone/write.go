@@ -106,7 +106,8 @@ func (r *Registry) writeEntry(
 		return state.Reply{}, r.stop(err)
 	}
 
-	// The mark keeps an older release from opening the database, so it must be written first.
+	// The mark keeps a build that does not support the version from opening the database, so it
+	// must be written first.
 	if err := r.dataDir.RaiseClusterVersion(r.machine.ClusterVersion()); err != nil {
 		b.Discard()
 		return state.Reply{}, r.stop(err)

@@ -5,11 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -21,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const changedRuleAdvice = "Nodes of both releases apply the same Raft log during an upgrade and after a rollback. " +
+const changedRuleAdvice = "Nodes of both releases apply the same Raft log during an upgrade. " +
 	"Undo the change, and make the check on the leader instead (consensus/internal/accept), " +
 	"or apply it only under a new cluster version (docs/decisions/0042-the-cluster-version.md). " +
 	"Never record a release's logs again."
@@ -42,7 +39,7 @@ type recordedEntry struct {
 // An entryResult has prefixes of two digests after an entry.
 type entryResult struct {
 	Decisions [4]byte // Machine.Digest, which replicas compare
-	Database  [4]byte // what a node reads after a rollback
+	Database  [4]byte // what a node reads after a restart
 }
 
 // TestRecordedLogs applies the Raft logs that .ci/record recorded with each release, and expects the
@@ -84,42 +81,6 @@ func TestRecordedLogs(t *testing.T) {
 		isReleased := definition.minClusterVersion <= clusterVersionsByRelease[lastRelease]
 		if isReleased && !appliedKinds[definition.kind] {
 			t.Errorf("no release has applied the command %s\n%s", definition.kind, changedRuleAdvice)
-		}
-	}
-}
-
-// clusterVersionsByRelease has the MaxClusterVersion of each release, as docs/reference/stability.md
-// states it.
-var clusterVersionsByRelease = map[string]uint64{"1.0.0": 1, "1.1.0": 1, "1.2.0": 1, "1.3.0": 2}
-
-// An upgraded cluster can go back to the previous release until it is finalized. So a release adds
-// at most one cluster version, keeps the encoding of commands, and writes nothing that the previous
-// release would not read until that version is in force.
-func TestVersionsAllowRollback(t *testing.T) {
-	if CommandVersion != 1 {
-		t.Errorf("CommandVersion = %d, want 1, which every release reads", CommandVersion)
-	}
-
-	if want := slices.Max(slices.Collect(maps.Values(clusterVersionsByRelease))); MaxClusterVersion != want {
-		t.Errorf("MaxClusterVersion = %d, want %d: update docs/reference/stability.md", MaxClusterVersion, want)
-	}
-
-	for _, dir := range consensustest.Must(filepath.Glob("testdata/recorded/*")) {
-		if release := filepath.Base(dir); clusterVersionsByRelease[release] == 0 {
-			t.Errorf("clusterVersionsByRelease is missing release %s", release)
-		}
-	}
-
-	replayer := newLogReplayer(t)
-	for _, definition := range commandDefinitions {
-		if definition.minClusterVersion <= 1 {
-			continue
-		}
-
-		data := consensustest.Must(EncodeCommand(reflect.New(definition.bodyType.Elem()).Interface()))
-		entry := recordedEntry{Index: replayer.machine.AppliedIndex() + 1, Term: 1, Kind: definition.kind, Data: data}
-		if reply, _, err := replayer.apply(entry); err != nil || reply.Outcome != Stale {
-			t.Errorf("applying %s under cluster version 1 = %+v, %v, want no effect", definition.kind, reply, err)
 		}
 	}
 }

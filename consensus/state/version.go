@@ -12,12 +12,12 @@ import (
 //
 // The cluster version selects everything that the nodes of a cluster must share: the commands and their
 // effects, the calls, and the formats in the data directory. Code that changes one of them must keep
-// the old behavior until the version in force is high enough. An operator raises it with a command in
-// the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
+// the old behavior until the version in force is high enough. It is raised by a command in the Raft
+// log, so all nodes switch at the same entry.
 const MaxClusterVersion = 2
 
 // VersionListBlocks is the cluster version from which trust lists are stored as shared blocks (see
-// package liststore). Release 1.3 introduced it.
+// package liststore). A cluster or mirror in version 1 raises itself to this version.
 const VersionListBlocks = 2
 
 // ErrNeedsNewerRelease is returned for data that only a later build supports.

@@ -50,13 +50,6 @@ func (h *Handler) handlePropose(c *route.Call) error {
 		return err
 	}
 
-	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector of release
-	// 1.0 is exempt, because it withholds the heartbeat itself when it must. The exemption travels in
-	// the command, so replicas of every release apply it alike.
-	if strings.HasPrefix(proposal.IdempotencyKey, statement.ConnectorProposalPrefix) {
-		proposal.Officer.IsMachine = false
-	}
-
 	proposal.Events, _ = statement.WithoutFreeText(change.expandedEvents)
 	proposal.IdempotencyKey = change.idempotencyKey
 	if proposal.IdempotencyKey == "" {

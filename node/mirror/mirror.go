@@ -144,7 +144,7 @@ func SyncOnce(ctx context.Context, cfg Config) (state api.MirrorState, err error
 	}
 
 	err = errors.Join(err, m.publishOnce(ctx)) // one refused province must not hold back the others
-	err = errors.Join(err, m.registry.ConvertLists(ctx))
+	err = errors.Join(err, m.registry.Migrate(ctx))
 	if reason := m.clockWatch.contradictionReason(); reason != "" {
 		err = errors.Join(errors.New(reason), err)
 	}

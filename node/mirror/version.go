@@ -18,7 +18,7 @@ type versionFollower struct {
 
 // followClusterVersion raises the cluster version of the folder once an upstream has finalized its
 // upgrade. It runs before each update, so a new mirror never stores a list in an outdated form.
-// After a failure the mirror keeps working with its present version.
+// After a failure the mirror keeps its present version, and goes on giving verdicts.
 func (m *Mirror) followClusterVersion() {
 	f := &m.versionFollower
 	f.mu.Lock()

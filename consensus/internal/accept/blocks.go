@@ -13,10 +13,6 @@ import (
 // prepareList returns the form in which a command carries a trust list. Call it after all checks of
 // the list, because it may store blocks, which are never deleted.
 func (v *Verifier) prepareList(ctx context.Context, tx *state.ReadTx, doc *list.Document) ([]byte, error) {
-	if tx.View.ClusterVersion < state.VersionListBlocks {
-		return doc.Compressed(), nil
-	}
-
 	envelope, anchors := doc.Envelope()
 	return v.putBlocks(ctx, tx, doc.Province, liststore.NewSplit(envelope, anchors, len(doc.Compressed())))
 }

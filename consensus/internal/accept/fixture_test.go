@@ -63,8 +63,15 @@ type cluster struct {
 	commands  []any // all that were proposed
 }
 
-// newEmptyCluster returns a cluster of version 1 that has not accepted a national list.
+// newEmptyCluster returns a cluster that has not accepted a national list.
 func newEmptyCluster(t *testing.T) *cluster {
+	c := newVersionOneCluster(t)
+	must(0, c.cfg.RaiseToListBlocks(t.Context()))
+	c.commands = nil
+	return c
+}
+
+func newVersionOneCluster(t *testing.T) *cluster {
 	world := consensustest.NewWorld()
 	c := &cluster{t: t, world: world, local: world.Provinces[local], foreign: world.Provinces[foreign]}
 	c.db = must(store.Open(store.Config{
@@ -85,6 +92,10 @@ func newEmptyCluster(t *testing.T) *cluster {
 		Proposer:       c,
 		LocalProvince:  local,
 		BacklogLimiter: backlog.New(func() backlog.Progress { return backlog.Progress{} }),
+		RaiseToListBlocks: func(ctx context.Context) error {
+			_, err := c.Commit(ctx, &state.RaiseClusterVersion{Version: state.VersionListBlocks})
+			return err
+		},
 	})
 	t.Cleanup(func() {
 		c.Close()

@@ -200,6 +200,10 @@ func (v *Verifier) publishTrustList(ctx context.Context, doc *list.Document) (st
 			return nil, err
 		}
 
+		if err := v.ensureListBlocks(ctx); err != nil {
+			return nil, err
+		}
+
 		basis, verifiedIndexes, err := v.ReverifyStoredLeaves(tx, province, doc)
 		if err != nil {
 			return nil, err

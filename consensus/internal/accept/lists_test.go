@@ -321,7 +321,7 @@ func TestForeignListIsNotPublished(t *testing.T) {
 	c.assertOutcome(func() error { return c.publish(c.foreign.NextList(nil)) }, trust.ForeignProvince, false)
 }
 
-// A follower with an older release must be able to apply the list that raises the format.
+// A follower that cannot read a format must be able to apply the list that raises it.
 func TestNationalChainIsSplitAfterARaise(t *testing.T) {
 	w := consensustest.NewWorld()
 	raise := w.NextNational(func(l *national.List) { l.Policy.FormatVersion = 2 })

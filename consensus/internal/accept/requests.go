@@ -23,8 +23,8 @@ type NationalListsRequest struct {
 const targetCommandBytes = 3 << 20
 
 // SplitNationalChain divides a chain of national lists into requests that each fit one command.
-// A list that raises the format version ends its request, so that a follower with an older release
-// can still apply that command. view is the local view, and may be outdated.
+// A list that raises the format version ends its request, so that a follower that cannot read that
+// version can still apply the command. view is the local view, and may be outdated.
 func SplitNationalChain(view *registry.View, chain [][]byte) (requests []NationalListsRequest) {
 	formatVersion := 1
 	if view.National != nil {

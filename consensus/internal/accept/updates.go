@@ -190,6 +190,10 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		StagedList: tail.storedLog.StagedListDigest,
 	}
 	if listDoc != nil {
+		if err := v.ensureListBlocks(ctx); err != nil {
+			return nil, err
+		}
+
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}

@@ -225,7 +225,7 @@ func TestRecoveringClusterFetchesItsOwnHead(t *testing.T) {
 func TestCorruptListDoesNotHideARevocation(t *testing.T) {
 	c := newClusterWithHead(t)
 	batch := c.db.NewBatch()
-	batch.Set(store.LegacyListKey(foreign, c.foreign.Lists[0].Digest), []byte("junk"))
+	batch.DeleteRange(store.ListBlockRange(foreign))
 	must(0, batch.Commit())
 	c.restart()
 

@@ -17,6 +17,7 @@ package accept
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -40,6 +41,9 @@ type Config struct {
 	Now      func() trust.Time
 	Source   *state.ViewSource
 	Proposer Proposer
+	// RaiseToListBlocks puts state.VersionListBlocks in force, or returns a Behind refusal that says why not.
+	// It is called only under cluster version 1, possibly concurrently.
+	RaiseToListBlocks func(context.Context) error
 
 	// The remaining fields are set only in a province's cluster.
 	LocalProvince trust.Province
@@ -66,6 +70,8 @@ type Verifier struct {
 
 	unauthenticatedQuota unauthenticatedQuota
 	badLeaves            state.BadLeafCache
+
+	migrationProblem atomic.Pointer[string] // see MigrationProblem
 }
 
 // New returns a verifier, which the caller must close.

@@ -37,14 +37,7 @@ func (m *Monitor) fetchFormatVersion(ctx context.Context, id string) (uint64, er
 		return m.localFormatVersion(), nil
 	}
 
-	version, err := transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callFormat, transport.Empty{})
-	if err == nil {
-		return version, nil
-	}
-
-	// Releases before 1.3 do not have that call, and read only version 1.
-	_, err = transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callVersion, transport.Empty{})
-	return 1, err
+	return transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callFormat, transport.Empty{})
 }
 
 // FormatVersions returns the newest format version that each of the other members reads, including

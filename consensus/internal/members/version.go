@@ -15,8 +15,7 @@ import (
 const (
 	// callVersion asks for the newest cluster version that the called node supports.
 	callVersion = "version"
-	// callFreeSpace asks for the free space on the called node's disk, in bytes. Releases before 1.3
-	// do not have it.
+	// callFreeSpace asks for the free space on the called node's disk, in bytes.
 	callFreeSpace = "free-space"
 )
 
@@ -50,8 +49,7 @@ func (v ClusterVersions) Target() (version uint64, err error) {
 	case oldestNode.Newest == 0:
 		err = refuseUnresponsive(oldestNode.ID)
 	case oldestNode.Newest < version:
-		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, but other nodes support %d; upgrade it first",
-			oldestNode.ID, oldestNode.Newest, version)
+		err = refuseOutdated(oldestNode, version)
 	}
 
 	return version, err
@@ -106,33 +104,9 @@ func (m *Monitor) localFreeSpace() uint64 {
 	return usage.AvailBytes
 }
 
-// checkFreeSpace returns a Behind refusal unless every member has neededBytes of free disk space.
-func (m *Monitor) checkFreeSpace(ctx context.Context, neededBytes uint64) error {
-	ids := replica.ServerIDs(m.replica.Servers())
-	slices.Sort(ids)
-	freeBytesByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
-		if id == m.cfg.NodeID {
-			return m.localFreeSpace(), nil
-		}
-
-		return transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callFreeSpace, transport.Empty{})
-	})
-
-	for _, id := range ids {
-		freeBytes, hasResponded := freeBytesByID[id]
-		if !hasResponded {
-			return refuseUnresponsive(id)
-		}
-
-		if freeBytes < neededBytes {
-			const mib = 1 << 20
-			return trust.Refuse(trust.Behind,
-				"%s has %d MiB of free disk space, but converting the trust lists needs %d MiB on every node; free up space and finalize again",
-				id, freeBytes/mib, (neededBytes+mib-1)/mib)
-		}
-	}
-
-	return nil
+func refuseOutdated(n NodeVersion, wantedVersion uint64) error {
+	return trust.Refuse(trust.Behind, "%s supports cluster version %d, but other nodes support %d; upgrade it first",
+		n.ID, n.Newest, wantedVersion)
 }
 
 func refuseUnresponsive(id string) error {
@@ -147,30 +121,11 @@ func (m *Manager) finalizeUpgrade(ctx context.Context) error {
 		return err
 	}
 
-	if err := m.checkConversionFits(ctx, target); err != nil {
+	if err := m.checkConversionFits(ctx); err != nil {
 		return err
 	}
 
 	return m.commit(ctx, &state.RaiseClusterVersion{Version: target})
-}
-
-// checkConversionFits returns nil if all members have room for what raising the cluster version to
-// target will write.
-func (m *Manager) checkConversionFits(ctx context.Context, target uint64) error {
-	tx := m.replica.StateSource().ReadTx()
-	defer tx.Close()
-
-	startsConversion := tx.View.ClusterVersion < state.VersionListBlocks && target >= state.VersionListBlocks
-	if !startsConversion {
-		return nil
-	}
-
-	neededBytes, err := state.ConversionSpace(tx)
-	if err != nil {
-		return err
-	}
-
-	return m.monitor.checkFreeSpace(ctx, neededBytes)
 }
 
 // SetVersionOfNewCluster raises the version of a cluster that has stored nothing yet, so that its

@@ -113,7 +113,7 @@ func TestListIsReadBackExactly(t *testing.T) {
 				t.Errorf("Size() = %d, %d, want %d, 1234", size, compressed, wantSize)
 			}
 
-			payload := must(source.OpenPayload(nil))
+			payload := source.Payload
 			for i, span := range must(strictjson.ItemSpans(envelope.Payload, "anchors")) {
 				got := make([]byte, span.End-span.Start)
 				if _, err := payload.ReadAt(got, int64(span.Start)); err != nil || string(got) != anchors[i] {
@@ -180,7 +180,7 @@ func TestBadBlockIsReported(t *testing.T) {
 			corrupt(b, keyOf(1), keyOf(2))
 			must(0, b.Commit())
 
-			payload := must(NewSource(s.Store, province, manifest).OpenPayload(nil))
+			payload := NewSource(s.Store, province, manifest).Payload
 			if _, err := payload.ReadAt(make([]byte, 10), 0); err != nil || len(s.failures) > 0 {
 				t.Fatalf("ReadAt(an intact block) = %v and reports %v, want no error", err, s.failures)
 			}

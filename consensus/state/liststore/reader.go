@@ -26,9 +26,9 @@ var blockDecoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.W
 func NewSource(db *store.Store, province trust.Province, manifest *Manifest) list.Source {
 	r := &reader{db: db, province: province, manifest: manifest}
 	return list.Source{
-		Read:        r.readAll,
-		OpenPayload: func(func() ([]byte, error)) (io.ReaderAt, error) { return r, nil },
-		Size:        func() (int, int) { return list.SizeOf(manifest.Header), manifest.CompressedBytes },
+		Read:    r.readAll,
+		Payload: r,
+		Size:    func() (int, int) { return list.SizeOf(manifest.Header), manifest.CompressedBytes },
 	}
 }
 

@@ -167,25 +167,13 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 		report.WaitingSeconds, report.RecordsLost = l.cfg.UsageRecorder.Backlog()
 	}
 
-	grant, err = l.deliverReport(ctx, report)
+	err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
 	switch {
 	case ctx.Err() != nil:
 	case err == nil && l.reportWarning.Swap(nil) != nil:
 		l.cfg.Logger.Info("a home node is responding again")
 	case err != nil && l.reportWarning.Swap(new(warningFor(err))) == nil:
 		l.cfg.Logger.Warn("no home node accepted the mirror's report", "error", err)
-	}
-
-	return grant, err
-}
-
-// deliverReport also works with nodes that were rolled back to release 1.0, which reject a report
-// with a certificate.
-func (l *Link) deliverReport(ctx context.Context, report api.MirrorReport) (grant api.MirrorGrant, err error) {
-	err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
-	if errors.Is(err, errMalformed) {
-		report.Certificate = nil
-		err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
 	}
 
 	return grant, err

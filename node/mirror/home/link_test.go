@@ -391,7 +391,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 			Region: "310115",
 		}))
 		report := strings.NewReader(
-			`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`)
+			`{"release":"1.3.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`)
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,

@@ -280,6 +280,12 @@ func (h *Handler) warnings(view *registry.View) (warnings []string) {
 		}
 	}
 
+	if h.cfg.Health != nil {
+		if problem := h.cfg.Health.Health().MigrationProblem; problem != "" {
+			warnings = append(warnings, problem)
+		}
+	}
+
 	if h.cfg.DoubtWarnings != nil {
 		warnings = append(warnings, h.cfg.DoubtWarnings()...)
 	}

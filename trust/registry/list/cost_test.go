@@ -55,11 +55,9 @@ func newCountingProvince(t *testing.T, fill func(i int, a *list.Anchor)) *counti
 	c := new(countingProvince)
 	source := sourceOf(d.Raw)
 	source.Cache = list.NewCache(1)
-	source.OpenPayload = func(readPayload func() ([]byte, error)) (io.ReaderAt, error) {
-		payload, err := readPayload()
-		c.payload = bytes.NewReader(payload)
-		return c, err
-	}
+	envelope, _ := d.Envelope()
+	c.payload = bytes.NewReader(envelope.Payload)
+	source.Payload = c
 
 	c.Province = &registry.Province{
 		List: list.NewIndexed(source, d.Summary(), new(list.ComputeFindings(d, e, roots)), roots),

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-const changedFindingsAdvice = "1.0.0 stops if stored findings differ from its own, so a province could not roll back. " +
+const changedFindingsAdvice = "Stored findings must mean the same in every release. " +
 	"Undo the change or the dependency update, or make the check in the verdict instead " +
 	"(docs/decisions/0012-lists-are-evaluated-by-the-leader.md). " +
 	"Do not raise FindingsVersion, and never record a release's findings again."

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Since release 1.2, an anchor records which anchor it renews. For an anchor without such a record,
+// An anchor may record which anchor it renews. For an anchor without such a record,
 // the reports infer it. In doubt, an anchor has no successor: a needless reminder costs less than a
 // missed expiry. No verdict depends on a record or an inference.
 

@@ -187,13 +187,12 @@ func KeepsFiles(history []statuslog.Entry) bool {
 const HoldMarkWord = "unconfirmed"
 
 // IsHoldMark reports whether e is a hold mark: the status "other", with which a connector keeps a
-// licence indeterminate while its change waits for a person. That includes the statuses that
-// connectors of release 1.0 write while a change waits for a second officer.
+// licence indeterminate while its change waits for a person.
 func IsHoldMark(e *statuslog.Event) bool {
 	if e.Status != statuslog.StatusOther || !IsFromConnector(e.SourceStatusCode) {
 		return false
 	}
 
 	_, word, _ := strings.Cut(e.SourceStatusCode, ":")
-	return word == HoldMarkWord || word == "unapproved" || word == "unapproved-terms"
+	return word == HoldMarkWord
 }

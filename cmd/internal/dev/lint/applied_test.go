@@ -147,7 +147,6 @@ var harmless = map[string]string{
 	"trust/registry/list.Decompress":                    "decompression is deterministic (RFC 8878)",
 	"trust/registry/list.newPayloadDecoder":             "decompression is deterministic (RFC 8878)",
 	"trust/registry/list.Compress":                      "apply reads lists that are already compressed, and passes this function on without calling it",
-	"consensus/state.newLegacyBlocks":                   "the blocks stay in memory; apply passes this function on without calling it",
 	"trust/registry/list.statedPayloadSize":             "the size only sets the capacity of a buffer",
 	"consensus/state/liststore.blockDecoder":            "decompression is deterministic (RFC 8878)",
 	"(*consensus/state/liststore.reader).readBlock":     "decompression is deterministic (RFC 8878)",

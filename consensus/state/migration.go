@@ -4,24 +4,20 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-
-	"github.com/klauspost/compress/s2"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// This file has the code for legacy lists: the form in which cluster version 1 keeps a trust list.
-// Such a list is one value in the form of list.Compress, and stays in memory while it is in force.
-// Once VersionListBlocks is in force, no legacy list is added, and the leader converts the existing
-// ones (accept.Verifier.RunConversion).
+// This file migrates legacy lists: the form in which cluster version 1 keeps a trust list. Such a list
+// is one value in the form of list.Compress, and stays in memory while it is in force. Once
+// VersionListBlocks is in force, no legacy list is added, and the leader converts the existing ones
+// (accept.Verifier.RunMigration).
 //
-// This file, the conversion and store.LegacyListKey can go in the first release that neither
-// applies the logs nor restores the backups of cluster version 1. docs/reference/stability.md
-// promises the latter for all of 1.x, so that is 2.0.
+// Data directories, Raft logs and backups of cluster version 1 must open in every release, so the
+// state machine keeps applying commands that carry a legacy list.
 
 // isLegacyList reports whether raw, a list as a command carries it, is not an encoded manifest.
 func isLegacyList(raw []byte) bool {
@@ -30,7 +26,7 @@ func isLegacyList(raw []byte) bool {
 }
 
 // checkListForm returns errStale if the command's list has the form of a different cluster version.
-// The version may have been raised while the leader was evaluating the list.
+// A log may have such a command if the version was raised while the leader was evaluating the list.
 func checkListForm[C listCommand](m *Machine, _ store.Reader, c C) error {
 	raw := c.carriedList()
 	if raw != nil && isLegacyList(raw) != (m.clusterVersion < VersionListBlocks) {
@@ -102,7 +98,7 @@ func loadLegacyListSource(r store.Reader, province trust.Province, digest trust.
 }
 
 func newLegacySource(compressed []byte) list.Source {
-	return list.Source{Read: func() ([]byte, error) { return compressed, nil }, OpenPayload: newLegacyBlocks}
+	return list.Source{Read: func() ([]byte, error) { return compressed, nil }}
 }
 
 // A LegacyList is a trust list that is stored in the form of cluster version 1.
@@ -204,50 +200,4 @@ func ConversionSpace(tx *ReadTx) (uint64, error) {
 	}
 
 	return copies*listBytes + historyBytes/historyShare + headroomBytes, nil
-}
-
-// legacyBlockSize is large enough for about 14 anchors. Decompressing a block costs less than
-// parsing one anchor.
-const legacyBlockSize = 16 << 10
-
-// legacyBlocks keeps the payload of a trust list in memory at less than half its size. Blocks
-// are compressed separately, so that one anchor can be read without the others.
-type legacyBlocks [][]byte
-
-func newLegacyBlocks(readPayload func() ([]byte, error)) (io.ReaderAt, error) {
-	payload, err := readPayload()
-	if err != nil {
-		return nil, err
-	}
-
-	var blocks legacyBlocks
-	buffer := make([]byte, s2.MaxEncodedLen(legacyBlockSize))
-	for block := range slices.Chunk(payload, legacyBlockSize) {
-		blocks = append(blocks, bytes.Clone(s2.EncodeSnappyBetter(buffer, block)))
-	}
-
-	return blocks, nil
-}
-
-// ReadAt implements io.ReaderAt.
-func (b legacyBlocks) ReadAt(p []byte, offset int64) (n int, err error) {
-	var block []byte
-	for n < len(p) {
-		pos := offset + int64(n)
-		if pos < 0 || pos/legacyBlockSize >= int64(len(b)) {
-			return n, io.EOF
-		}
-
-		if block, err = s2.Decode(block, b[pos/legacyBlockSize]); err != nil {
-			return n, fmt.Errorf("decompressing a block of a trust list: %w", err)
-		}
-
-		if pos%legacyBlockSize >= int64(len(block)) {
-			return n, io.EOF
-		}
-
-		n += copy(p[n:], block[pos%legacyBlockSize:])
-	}
-
-	return n, nil
 }

@@ -23,31 +23,71 @@ import (
 )
 
 // An upgradedCluster was founded under cluster version 1, and has two legacy lists of each province.
-// Its nodes support the newest version, which is not in force yet.
 type upgradedCluster struct {
 	*cluster
-	envelopes map[*list.Document][]byte // as the cluster served them under version 1
+	envelopes  map[*list.Document][]byte // as the cluster served them under version 1
+	batchCount uint64
 }
 
-// startUpgradedCluster calls configure, which may be nil, only for the upgraded nodes.
-func startUpgradedCluster(t *testing.T, n int, configure func(*Config)) *upgradedCluster {
+// startVersionOneCluster starts nodes that support only cluster version 1.
+func startVersionOneCluster(t *testing.T, n int) *upgradedCluster {
 	c := &upgradedCluster{
 		cluster:   startCluster(t, n, func(cfg *Config) { cfg.MaxClusterVersion = 1 }),
 		envelopes: map[*list.Document][]byte{},
 	}
-	c.publishInitialLists()
-	c.publishNextList(local)
-	c.publishNextList(foreign)
-	c.publishNextList(foreign)
-	for code, p := range c.world.Provinces {
-		for _, l := range p.Lists {
-			c.envelopes[l] = consensustest.Must(c.leader().ListEnvelope(code, l.Digest))
-		}
+	consensustest.Must(0, c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()))
+	for _, code := range []trust.Province{local, local, foreign, foreign} {
+		c.commitLegacyList(code)
+	}
+
+	return c
+}
+
+// upgrade restarts all nodes together with support for the newest version. configure may be nil.
+func (c *upgradedCluster) upgrade(configure func(*Config)) {
+	c.waitForReplication()
+	for _, m := range c.nodes {
+		c.stop(m)
 	}
 
 	c.configure = configure
-	c.restartEach()
-	return c
+	for _, m := range c.nodes {
+		c.start(m)
+	}
+}
+
+// commitLegacyList commits a province's next list as a leader of cluster version 1 does.
+func (c *upgradedCluster) commitLegacyList(code trust.Province) {
+	m := c.leader()
+	l := c.world.Provinces[code].NextList(nil)
+	consensustest.Must(m.leader.Proposer.VerifyAndCommit(c.t.Context(), func(tx *state.ReadTx) (any, error) {
+		return c.newLegacyCommand(tx, l), nil
+	}))
+
+	c.envelopes[l] = consensustest.Must(m.ListEnvelope(code, l.Digest))
+}
+
+func (c *upgradedCluster) newLegacyCommand(tx *state.ReadTx, l *list.Document) any {
+	province := tx.View.Provinces[l.Province]
+	basis := state.VerificationBasis{NationalDigest: tx.View.National.Digest}
+	findings := list.ComputeFindings(l, province.Entry, tx.View.National.Roots)
+	metadata := &state.ListMetadata{Facts: *state.NewListFacts(l, findings)}
+	if province.List != nil {
+		metadata.PreviousDigest = province.List.Digest
+	}
+
+	if l.Province == local {
+		return &state.PublishTrustList{Now: now(), Basis: basis, Raw: l.Compressed(), Metadata: metadata}
+	}
+
+	return &state.AcceptUpdate{
+		Now:      now(),
+		Basis:    basis,
+		Province: l.Province,
+		Head:     c.world.Provinces[l.Province].NextHead(now(), nil).Raw,
+		List:     l.Compressed(),
+		Metadata: metadata,
+	}
 }
 
 func (c *cluster) publishNextList(code trust.Province) *list.Document {
@@ -68,13 +108,6 @@ func (c *cluster) publishNextList(code trust.Province) *list.Document {
 	}
 
 	return l
-}
-
-func (c *upgradedCluster) finalize() {
-	c.t.Helper()
-	if err := c.leader().Cluster().FinalizeUpgrade(c.t.Context()); err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 // countLegacyLists returns how many lists a node has in the form of cluster version 1.
@@ -141,8 +174,8 @@ func TestVersionOfANewCluster(t *testing.T) {
 		oldNode string
 		want    uint64
 	}{
-		"all founders run this release": {"", state.MaxClusterVersion},
-		"one founder runs 1.2":          {"n2", 1},
+		"all founders run this release":       {"", state.MaxClusterVersion},
+		"one founder supports only version 1": {"n2", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -152,7 +185,7 @@ func TestVersionOfANewCluster(t *testing.T) {
 					}
 				})
 
-				c.publishInitialLists()
+				consensustest.Must(0, c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()))
 				if got := c.leader().View().ClusterVersion; got != test.want {
 					t.Errorf("cluster version = %d, want %d", got, test.want)
 				}
@@ -161,24 +194,11 @@ func TestVersionOfANewCluster(t *testing.T) {
 	}
 }
 
-// An upgraded cluster writes only the old form until it is finalized, and only the new form
-// afterwards.
-func TestFinalizeConvertsLists(t *testing.T) {
+func TestClusterConvertsItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 3, nil)
-		c.publishNextList(foreign)
-		time.Sleep(5 * time.Second) // a conversion would have started
-		if got := countLegacyLists(c.leader()); got != 5 {
-			t.Fatalf("legacy lists before finalizing = %d, want 5", got)
-		}
-
+		c := startVersionOneCluster(t, 3)
+		c.upgrade(nil)
 		viewBefore := c.leader().View()
-		c.finalize()
-		if v, err := c.leader().Cluster().Versions(t.Context()); err != nil || v.Unconverted != 2 {
-			t.Errorf("Versions() after finalizing = %+v, %v, want two unconverted provinces", v, err)
-		}
-
-		c.publishNextList(local) // its predecessor is still a legacy list
 		c.assertConverted()
 		if v, err := c.leader().Cluster().Versions(t.Context()); err != nil || v.Unconverted != 0 {
 			t.Errorf("Versions() after the conversion = %+v, %v, want nothing unconverted", v, err)
@@ -194,10 +214,74 @@ func TestFinalizeConvertsLists(t *testing.T) {
 	})
 }
 
+// A list does not wait for the leader's next attempt. Writes and reads work while legacy lists remain.
+func TestNewListStartsTheMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVersionOneCluster(t, 1)
+		c.upgrade(nil)
+		c.publishNextList(local)
+		c.revokeHandleInBatch("before the lists are converted", 1)
+		if !hasAnchorEntry(c.leader().View().Provinces[foreign]) {
+			t.Error("the unconverted list has no anchor")
+		}
+
+		if v, err := c.leader().Cluster().Versions(t.Context()); err != nil || v.InForce != 2 || v.Unconverted != 2 {
+			t.Errorf("Versions() = %+v, %v, want version 2 with two unconverted provinces", v, err)
+		}
+
+		c.assertConverted()
+	})
+}
+
+func TestMigrationWaitsForAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVersionOneCluster(t, 3)
+		c.upgrade(func(cfg *Config) {
+			if cfg.NodeID == "n3" {
+				cfg.MaxClusterVersion = 1
+			}
+		})
+
+		c.assertMigrationWaits("n3 supports cluster version 1")
+		c.stop(c.nodes[2])
+		c.assertMigrationWaits("n3 is not responding")
+
+		c.configure = nil
+		c.start(c.nodes[2])
+		c.assertConverted()
+	})
+}
+
+// assertMigrationWaits checks that the leader reports the reason, refuses a trust list for it, and
+// still accepts revocations.
+func (c *upgradedCluster) assertMigrationWaits(reason string) {
+	c.t.Helper()
+	c.waitFor("the report that "+reason, func() bool {
+		return strings.Contains(c.leader().Health().MigrationProblem, reason)
+	})
+
+	p := c.world.Provinces[local]
+	err := c.leader().PublishTrustList(c.t.Context(), p.NextList(nil).Raw)
+	p.Lists = p.Lists[:len(p.Lists)-1]
+	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.NotReady || !strings.Contains(refusal.Detail, reason) {
+		c.t.Errorf("PublishTrustList() = %v, want %s because %s", err, trust.NotReady, reason)
+	}
+
+	c.batchCount++
+	c.revokeHandleInBatch(fmt.Sprint("revoked while waiting ", c.batchCount), c.batchCount)
+	if got := c.leader().View().ClusterVersion; got != 1 {
+		c.t.Errorf("cluster version = %d, want 1", got)
+	}
+
+	if got := countLegacyLists(c.leader()); got != len(c.envelopes) {
+		c.t.Errorf("legacy lists = %d, want %d", got, len(c.envelopes))
+	}
+}
+
 func TestConversionFreesDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 3, nil) // the restarts have flushed the lists to table files
-		c.finalize()
+		c := startVersionOneCluster(t, 3)
+		c.upgrade(nil) // the restarts have flushed the lists to table files
 		for _, m := range c.nodes {
 			if legacyFileBytes(m) == 0 {
 				t.Fatalf("%s has no files with legacy lists before the conversion", m.id)
@@ -217,20 +301,18 @@ func legacyFileBytes(m *node) uint64 {
 	return consensustest.Must(view.FileBytes(store.AllLegacyListsRange()))
 }
 
-// The version may be raised while the leader evaluates a list, which it then has in the old form.
-func TestListInTheWrongFormIsVerifiedAgain(t *testing.T) {
+// A Raft log may have a legacy list after the raise, if its leader was evaluating the list meanwhile.
+func TestLegacyListAfterTheRaiseIsStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 1, nil)
-		m := c.leader()
-		p := c.world.Provinces[foreign]
-		l := p.NextList(nil)
-		h := p.NextHead(now(), nil)
+		c := startVersionOneCluster(t, 1)
+		c.upgrade(nil)
+		c.assertConverted()
 
+		m := c.leader()
 		tx := m.ReadTx()
-		command := consensustest.Must(m.verifier.VerifyUpdate(t.Context(), tx, newFullUpdate(p, l), h, l))
+		command := c.newLegacyCommand(tx, c.world.Provinces[foreign].NextList(nil))
 		tx.Close()
 
-		c.finalize()
 		if reply, err := m.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Stale {
 			t.Errorf("Propose(a legacy list) = %+v, %v, want the outcome Stale", reply, err)
 		}
@@ -241,11 +323,13 @@ func TestListInTheWrongFormIsVerifiedAgain(t *testing.T) {
 func TestCorruptListIsNotConverted(t *testing.T) {
 	const offsetFromEnd = 40
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 3, nil)
+		c := startVersionOneCluster(t, 3)
+		var freeBytes atomic.Uint64 // none, until the list has been corrupted
+		c.upgrade(func(cfg *Config) { cfg.FS = smallDisk{cfg.FS, &freeBytes} })
 		m := c.leader()
 		oldList := c.world.Provinces[local].Lists[0]
 		corruptStoredValue(t, m, store.LegacyListKey(local, oldList.Digest), offsetFromEnd)
-		c.finalize()
+		freeBytes.Store(1 << 30)
 		c.waitFor("the other lists", func() bool { return countLegacyLists(m) <= 1 })
 		time.Sleep(5 * time.Second)
 		if got := countLegacyLists(m); got != 1 {
@@ -270,11 +354,12 @@ func (d smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: d.freeBytes.Load()}, nil
 }
 
-func TestFinalizeNeedsDiskSpaceOnEveryNode(t *testing.T) {
+func TestMigrationNeedsDiskSpaceOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var freeBytes atomic.Uint64
 		freeBytes.Store(10 << 20)
-		c := startUpgradedCluster(t, 3, func(cfg *Config) {
+		c := startVersionOneCluster(t, 3)
+		c.upgrade(func(cfg *Config) {
 			if cfg.NodeID == "n2" {
 				cfg.FS = smallDisk{cfg.FS, &freeBytes}
 			}
@@ -287,17 +372,16 @@ func TestFinalizeNeedsDiskSpaceOnEveryNode(t *testing.T) {
 				return c.leader() == leader
 			})
 
+			c.assertMigrationWaits(want)
 			if err := leader.Cluster().FinalizeUpgrade(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("FinalizeUpgrade() on %s = %v, want %q", leader.id, err, want)
 			}
 		}
 
-		if got := c.leader().View().ClusterVersion; got != 1 {
-			t.Errorf("cluster version after the refusals = %d, want 1", got)
-		}
-
 		freeBytes.Store(65 << 20)
-		c.finalize()
 		c.assertConverted()
+		if got := c.leader().Health().MigrationProblem; got != "" {
+			t.Errorf("MigrationProblem after the conversion = %q, want none", got)
+		}
 	})
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/state/liststore"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// This file converts the trust lists of cluster version 1. It can go together with
-// consensus/state/legacylists.go, which says when.
+// This file migrates a cluster or mirror from cluster version 1: it raises the version, and then
+// converts the trust lists. consensus/state/migration.go describes their stored form.
 //
 // Each list is converted by a single command that follows its blocks, and the remaining legacy
 // lists are the only record of the progress. A new leader therefore just starts again.
 
 const (
-	conversionPollInterval  = time.Second // until the cluster version is raised
+	conversionPollInterval  = time.Second // until this node leads, or the leader has raised the version
 	conversionRetryInterval = 10 * time.Second
 	// corruptListRetryInterval is the pause after a pass that left corrupt lists. Only a different
 	// leader can convert them.
@@ -31,19 +32,20 @@ const (
 // errCorruptLegacyList is returned when a legacy list cannot be converted because it is corrupt.
 var errCorruptLegacyList = errors.New("a stored trust list is corrupt")
 
-// RunConversion runs on every node and mirror. Once state.VersionListBlocks is in force, it converts
-// the legacy lists while mayPropose returns true, and otherwise waits for the leader to do so. It
-// returns when no legacy list is left on this disk, or ctx is done.
-func (v *Verifier) RunConversion(ctx context.Context, mayPropose func() bool, log *slog.Logger) {
+// RunMigration runs on every node and mirror. While mayPropose returns true, it puts
+// state.VersionListBlocks in force and converts the legacy lists. Otherwise it waits for the leader to
+// do so. It returns when no legacy list is left on this disk, or ctx is done.
+func (v *Verifier) RunMigration(ctx context.Context, mayPropose func() bool, log *slog.Logger) {
 	for pause := conversionPollInterval; sleep(ctx, pause) == nil; {
-		if v.cfg.Source.View().ClusterVersion < state.VersionListBlocks {
-			continue
-		}
-
 		var err error
-		if mayPropose() {
-			err = v.ConvertLegacyLists(ctx, log)
-		} else {
+		switch view := v.cfg.Source.View(); {
+		case view.National == nil: // a new cluster gets its version with its first national list
+			continue
+		case mayPropose():
+			err = v.Migrate(ctx, log)
+		case view.ClusterVersion < state.VersionListBlocks:
+			continue
+		default:
 			err = v.freeIfConverted(ctx)
 		}
 
@@ -54,9 +56,37 @@ func (v *Verifier) RunConversion(ctx context.Context, mayPropose func() bool, lo
 		case errors.Is(err, errCorruptLegacyList):
 			pause = corruptListRetryInterval
 		case !errors.Is(err, errUnconverted):
-			log.Warn("the conversion of the trust lists was interrupted and will continue", "error", err)
+			log.Warn("the conversion of the trust lists is incomplete and will be tried again", "error", err)
 		}
 	}
+}
+
+// ensureListBlocks raises cluster version 1, under which no trust list can be proposed. If that is
+// not possible yet, it changes nothing and returns a NotReady refusal.
+func (v *Verifier) ensureListBlocks(ctx context.Context) error {
+	if v.cfg.Source.View().ClusterVersion >= state.VersionListBlocks {
+		return nil
+	}
+
+	err := v.cfg.RaiseToListBlocks(ctx)
+	if refusal, isRefused := trust.AsRefusal(err); isRefused && refusal.Code == trust.Behind {
+		problem := fmt.Sprintf("no trust list can be accepted until the stored ones are converted: %s", refusal.Detail)
+		v.migrationProblem.Store(&problem)
+		return trust.Refuse(trust.NotReady, "%s", problem)
+	}
+
+	return err
+}
+
+// MigrationProblem returns why the last attempt to raise cluster version 1 was refused. It returns ""
+// if no attempt was refused, or the version has been raised since.
+func (v *Verifier) MigrationProblem() string {
+	problem := v.migrationProblem.Load()
+	if problem == nil || v.cfg.Source.View().ClusterVersion >= state.VersionListBlocks {
+		return ""
+	}
+
+	return *problem
 }
 
 // errUnconverted is returned by freeIfConverted while legacy lists remain.
@@ -93,10 +123,13 @@ func (v *Verifier) freeConvertedLists(ctx context.Context) error {
 	return db.Compact(ctx, lower, upper)
 }
 
-// ConvertLegacyLists converts all legacy lists, and uses at most half of a core. It needs
-// state.VersionListBlocks. It logs and skips a corrupt list, and then fails after converting the
-// others.
-func (v *Verifier) ConvertLegacyLists(ctx context.Context, log *slog.Logger) error {
+// Migrate raises cluster version 1 and converts all legacy lists, using at most half of a core. It
+// logs and skips a corrupt list, and then fails after converting the others.
+func (v *Verifier) Migrate(ctx context.Context, log *slog.Logger) error {
+	if err := v.ensureListBlocks(ctx); err != nil {
+		return err
+	}
+
 	c := &conversion{Verifier: v, log: log}
 
 	// The lists in force come first, because converting them frees memory.

@@ -5,7 +5,6 @@ package consensus
 import (
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -74,18 +73,14 @@ func TestKillDuringConversion(t *testing.T) {
 			t.Run(fmt.Sprint(victims, " at step ", step), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					gate := &stepGate{step: step, openCh: make(chan struct{})}
-					c := startUpgradedCluster(t, 3, gate.configure)
+					c := startVersionOneCluster(t, 3)
+					c.upgrade(gate.configure)
 					leader := c.leader()
 					nodes := c.nodes
 					if victims == "the leader" {
 						nodes = []*node{leader}
 					}
 
-					var wg sync.WaitGroup
-					defer wg.Wait()
-
-					membership := leader.Cluster()
-					wg.Go(func() { _ = membership.FinalizeUpgrade(t.Context()) }) // the outcome may be unknown
 					c.waitFor("the step", gate.isReached.Load)
 					c.kill(nodes, 50*(step%3), func() { close(gate.openCh) })
 
@@ -102,20 +97,15 @@ func TestKillDuringConversion(t *testing.T) {
 	}
 }
 
-// A backup of cluster version 1 is restored with that version, and can then be finalized.
+// A backup of cluster version 1 is converted after the restore.
 func TestBackupWithLegacyLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 1, nil)
+		c := startVersionOneCluster(t, 1)
 		saved := takeBackup(t, c.waitForPublication())
 		c.stop(c.nodes[0])
 
 		c.cluster = c.startFromBackup(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		c.waitForRecovery()
-		if got := c.leader().View().ClusterVersion; got != 1 {
-			t.Errorf("cluster version after the restore = %d, want 1", got)
-		}
-
-		c.finalize()
 		c.assertConverted()
 	})
 }
@@ -123,10 +113,10 @@ func TestBackupWithLegacyLists(t *testing.T) {
 // After a key compromise, the pinned list is put back in force from its converted form.
 func TestConvertedListIsPinned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startUpgradedCluster(t, 1, nil)
+		c := startVersionOneCluster(t, 1)
 		pinnedHead := c.leader().View().Provinces[foreign].Head
-		c.publishNextList(foreign)
-		c.finalize()
+		c.commitLegacyList(foreign)
+		c.upgrade(nil)
 		c.assertConverted()
 
 		next := c.signCompromiseNotice(pinnedHead)

@@ -28,26 +28,40 @@ func (c *cluster) countLegacyLists() (count int) {
 	return count
 }
 
+// commitLegacyList commits the foreign province's next list as a leader of cluster version 1 does.
+func (c *cluster) commitLegacyList() {
+	doc := c.foreign.NextList(nil)
+	must(c.VerifyAndCommit(c.t.Context(), func(tx *state.ReadTx) (any, error) {
+		metadata, err := c.EvaluateNewList(c.t.Context(), tx, c.province(foreign), doc, nil)
+		return &state.AcceptUpdate{
+			Now:      now,
+			Basis:    state.VerificationBasis{NationalDigest: tx.View.National.Digest},
+			Province: foreign,
+			Head:     c.foreign.NextHead(now, nil).Raw,
+			List:     doc.Compressed(),
+			Metadata: metadata,
+		}, err
+	}))
+}
+
 // The cluster has two foreign lists in the form of cluster version 1. The conversion gets ten
 // minutes.
-func TestRunConversion(t *testing.T) {
+func TestRunMigration(t *testing.T) {
 	for _, test := range []struct {
-		name                                  string
-		isFinalized, isLeader, hasCorruptList bool
-		wantLegacyCount                       int
-		wantLogLines                          []string
+		name                               string
+		isRaised, isLeader, hasCorruptList bool
+		wantLegacyCount                    int
+		wantLogLines                       []string
 	}{
-		{name: "the operator can still downgrade", isLeader: true, wantLegacyCount: 2},
-		{name: "a follower waits for the leader", isFinalized: true, wantLegacyCount: 2},
+		{name: "a follower does not raise the version", wantLegacyCount: 2},
+		{name: "a follower waits for the leader", isRaised: true, wantLegacyCount: 2},
 		{
 			name:         "the leader converts",
-			isFinalized:  true,
 			isLeader:     true,
 			wantLogLines: []string{"converting", "have been converted"},
 		},
 		{
 			name:            "a corrupt list does not replace the copies of the followers",
-			isFinalized:     true,
 			isLeader:        true,
 			hasCorruptList:  true,
 			wantLegacyCount: 1,
@@ -56,15 +70,17 @@ func TestRunConversion(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newClusterWithHead(t)
-				must(0, c.acceptUpdate(c.nextUpdate(c.foreign.NextList(nil), 1)))
+				c := newVersionOneCluster(t)
+				must(0, c.acceptNational(c.world.National()))
+				c.commitLegacyList()
+				c.commitLegacyList()
 				if test.hasCorruptList {
 					batch := c.db.NewBatch()
 					batch.Set(store.LegacyListKey(foreign, c.foreign.Lists[0].Digest), c.foreign.Lists[1].Compressed())
 					must(0, batch.Commit())
 				}
 
-				if test.isFinalized {
+				if test.isRaised {
 					must(c.Commit(t.Context(), &state.RaiseClusterVersion{Version: state.VersionListBlocks}))
 				}
 
@@ -72,13 +88,13 @@ func TestRunConversion(t *testing.T) {
 				defer cancel()
 
 				var log bytes.Buffer
-				c.RunConversion(ctx, func() bool { return test.isLeader }, slog.New(slog.NewTextHandler(&log, nil)))
+				c.RunMigration(ctx, func() bool { return test.isLeader }, slog.New(slog.NewTextHandler(&log, nil)))
 				if got := c.countLegacyLists(); got != test.wantLegacyCount {
 					t.Errorf("%d legacy lists are left, want %d", got, test.wantLegacyCount)
 				}
 
 				if got, want := ctx.Err() == nil, test.wantLegacyCount == 0; got != want {
-					t.Errorf("RunConversion() returned by itself = %t, want %t", got, want)
+					t.Errorf("RunMigration() returned by itself = %t, want %t", got, want)
 				}
 
 				assertLogLines(t, log.String(), test.wantLogLines)
@@ -106,13 +122,12 @@ func assertLogLines(t *testing.T, log string, want []string) {
 
 func TestNewListsNeedNoConversion(t *testing.T) {
 	c := newCluster(t)
-	must(c.Commit(t.Context(), &state.RaiseClusterVersion{Version: state.VersionListBlocks}))
 	must(0, c.publish(c.local.NextList(nil)))
 	if got := c.countLegacyLists(); got != 0 {
 		t.Errorf("%d legacy lists are stored, want none", got)
 	}
 
 	var log bytes.Buffer
-	must(0, c.ConvertLegacyLists(t.Context(), slog.New(slog.NewTextHandler(&log, nil))))
+	must(0, c.Migrate(t.Context(), slog.New(slog.NewTextHandler(&log, nil))))
 	assertLogLines(t, log.String(), nil)
 }
