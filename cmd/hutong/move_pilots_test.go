@@ -47,20 +47,6 @@ func startLivePilot(t testing.TB, program, code string) *livePilot {
 	return p
 }
 
-// startUpgradedPilot lets oldProgram found the pilot's cluster, which can therefore go back to it.
-func startUpgradedPilot(t testing.TB, oldProgram, program, code string) *livePilot {
-	p := installLivePilot(t, program, code)
-	p.program = oldProgram
-	p.startNode(1)
-	p.program = program
-	p.publish()
-
-	endProcess(p.nodes[1], syscall.SIGTERM)
-	p.startNode(1)
-	p.publish()
-	return p
-}
-
 func installLivePilot(t testing.TB, program, code string) *livePilot {
 	p := &livePilot{TB: t, program: program, dir: t.TempDir(), nodes: map[int]*exec.Cmd{}}
 	p.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Province: code, AuthorityCount: 2})
@@ -69,8 +55,7 @@ func installLivePilot(t testing.TB, program, code string) *livePilot {
 	p.pki.WriteLicences(filepath.Join(p.dir, "samples"), 1)
 	p.writeFile("samples/ca.cer", string(p.pki.CA.Certificate.Raw))
 
-	// Format 1 lets the province roll back to 1.2.
-	p.run(fmt.Sprintf("pilot %s samples --format 1 --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --base-port %d --enrol 1,2 --manual %.16s",
+	p.run(fmt.Sprintf("pilot %s samples --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --base-port %d --enrol 1,2 --manual %.16s",
 		code, p.pki.Root.CertificateFile, freeBasePort(t.Fatalf, 1)+1, p.bureau.Certificate.Digest().String()))
 
 	p.dir = filepath.Join(p.dir, "pilot")

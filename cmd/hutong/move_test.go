@@ -31,15 +31,14 @@ const (
 )
 
 // Zhejiang's pilot moves into Shanghai's federation while an officer and a connector keep revoking.
-// Its node is killed, and so is the installation at each step. The province then grows, loses its
-// first node and rolls back. No revoked licence is ever valid in either province.
+// Its node is killed, and so is the installation at each step. The province then grows, and loses
+// its first node. No revoked licence is ever valid in either province.
 func TestMoveUnderLoad(t *testing.T) {
 	tier.RequireTool(t, "openssl")
 	tier.RequireTool(t, "strace")
 	program := buildCandidate(t)
-	oldProgram := buildOld(t)
 	shanghai := startLivePilot(t, program, "310000")
-	zhejiang := startUpgradedPilot(t, oldProgram, program, "330000")
+	zhejiang := startLivePilot(t, program, "330000")
 	authorities := zhejiang.pki.Authorities
 	waitForBoth := func(licence verdict.Request, want verdict.Result) {
 		t.Helper()
@@ -77,28 +76,14 @@ func TestMoveUnderLoad(t *testing.T) {
 
 	zhejiang.growToThreeNodes()
 	zhejiang.watchNeverValid(revokedLicences) // now at the new nodes too
-	assertStillWorks := func(serial int) {
-		revoke := zhejiang.newOfficerRevocation()
-		zhejiang.waitUntil("the officer has revoked", func() bool { return revoke(serial) == nil })
-		waitForBoth(zhejiang.licence(zhejiang.bureau, serial), verdict.Invalid)
-		waitForBoth(zhejiang.licence(zhejiang.bureau, neverRevoked), verdict.Valid)
-		waitForBoth(revokedLicences[0], verdict.Invalid)
-	}
-
 	endProcess(zhejiang.nodes[1], syscall.SIGKILL)
-	assertStillWorks(tableRowCount + 1)
 
-	// The old release also reads the data directory that the move wrote, and the key directory.
-	zhejiang.program = oldProgram
-	for n := 1; n <= 3; n++ {
-		endProcess(zhejiang.nodes[n], syscall.SIGTERM)
-		zhejiang.startNode(n)
-	}
-
-	zhejiang.waitUntil("the old release has published to all nodes", func() bool {
-		return zhejiang.newCommand(oldProgram+" province publish --yes").Run() == nil
-	})
-	assertStillWorks(tableRowCount + 2)
+	const serial = tableRowCount + 1
+	revoke := zhejiang.newOfficerRevocation()
+	zhejiang.waitUntil("the officer has revoked", func() bool { return revoke(serial) == nil })
+	waitForBoth(zhejiang.licence(zhejiang.bureau, serial), verdict.Invalid)
+	waitForBoth(zhejiang.licence(zhejiang.bureau, neverRevoked), verdict.Valid)
+	waitForBoth(revokedLicences[0], verdict.Invalid)
 }
 
 // repeatInBackground calls f at intervals until stop is called or the test ends.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,19 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A choice of signers that cannot be enrolled is asked for again. The earlier answers are kept, and
-// the rejected choice leaves nothing in the national list, where format 1 keeps its single signers.
+// A choice of signers that cannot be enrolled is asked for again. The earlier answers are kept.
 func TestPilotMenuKeepsAnswers(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	now := trust.TimeOf(time.Now())
 	unknownCA := ofdtest.NewRootCA(t, "Unknown CA")
-	var numbers []string
-	for number := 1; number <= national.LimitsOf(1).Roots; number++ {
+	for number := 1; number <= 4; number++ {
 		template := certs.Template{CommonName: "示例局", NotBefore: now - trusttest.Day, NotAfter: now + trusttest.Day}
 		if number > 2 { // the menu starts with the signers that have no code
 			template.OrganizationCode = trusttest.AuthorityCode("310000", number)
@@ -39,7 +35,6 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		signature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: unknownCA.Issue(t, template), Time: now}}
 		sample := pdftest.Seal(t, pdftest.Document(), signature)
 		s.writeFile("workstation", fmt.Sprintf("samples/%d.pdf", number), sample.Data)
-		numbers = append(numbers, strconv.Itoa(number))
 	}
 
 	code := trusttest.AuthorityCode("310000", 1)
@@ -48,25 +43,17 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		s.addresses.Replace("10.31.0.1"),
 		"127.0.0.0", // not a range
 		"127.0.0.0/8",
-		strings.Join(numbers, " "), // one too many, because the pilot has a root of its own
+		"1 2 4=" + code, // the certificate of signer 4 has a different code
 		code,
 		"Example University",
-		"1",              // signer 2 is a second key
-		"1 2 60=" + code, // the certificate of signer 60 has a different code
-		strings.Join(numbers[:47], " "),
+		"1", // signer 2 is a second key
+		"1 2 3",
 		"",
 	}
-	out := s.runAndExpect(s.person("workstation"), "hutong pilot 310000 samples --format 1", cli.ExitOK, anyOutput)
+	out := s.runAndExpect(s.person("workstation"), "hutong pilot 310000 samples", cli.ExitOK, anyOutput)
 	out = strings.Join(strings.Fields(out), " ")
-	for _, want := range []string{
-		"national list: 63 of 64 Which signers",
-		"allows only 64; admit the root of the signers' CA",
-		"signer 60 cannot be enrolled",
-		"national list: 16 of 64 warning: the places are running out",
-	} {
-		if !strings.Contains(out, want) {
-			t.Errorf("the output does not contain %q", want)
-		}
+	if want := "signer 4 cannot be enrolled"; !strings.Contains(out, want) {
+		t.Errorf("the output does not contain %q", want)
 	}
 
 	var draft province.Draft
@@ -76,7 +63,7 @@ func TestPilotMenuKeepsAnswers(t *testing.T) {
 		countsByName[anchor.Name]++
 	}
 
-	if want := map[string]int{"Example University": 2, "示例局": 45}; !maps.Equal(countsByName, want) {
+	if want := map[string]int{"Example University": 2, "示例局": 1}; !maps.Equal(countsByName, want) {
 		t.Errorf("anchors by name = %v, want %v", countsByName, want)
 	}
 }

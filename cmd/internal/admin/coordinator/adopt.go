@@ -15,7 +15,7 @@ import (
 
 // HasDraftChanges reports whether the draft differs from the last published list.
 func (c *Coordinator) HasDraftChanges() bool {
-	draft := c.Draft.withRetirementTimes(c.LastPublished(), 0)
+	draft := c.Draft.migrated().withRetirementTimes(c.LastPublished(), 0)
 	draft.Behind = nil
 	return c.LastPublished() == nil || !equalJSON(draft, draftFromList(c.LastPublished()))
 }
@@ -60,7 +60,7 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 	c.Draft = c.Draft.withRetirementTimes(c.LastPublished(), 0).withRetirementTimes(doc, 0)
 	base := Draft{}
 	incoming := draftFromList(doc)
-	draft := c.Draft
+	draft := c.Draft.migrated()
 	if lastList := c.LastPublished(); lastList != nil {
 		base = draftFromList(lastList)
 	}

@@ -23,7 +23,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
@@ -55,21 +54,8 @@ type Options struct {
 	Threshold     int
 	Policy        national.Policy
 	RootNotBefore trust.Time // when the coordinator's own root becomes valid, at most a year ago; default: now
-	// FormatVersion replaces that of Policy, unless it is zero. See ParseFormatVersion.
-	FormatVersion int
 	// Roots come from ReadRoots. If there are any, the coordinator gets no root of its own.
 	Roots []*certs.Certificate
-}
-
-// ParseFormatVersion parses the format version of a new federation, which this program must
-// implement.
-func ParseFormatVersion(text string) (int, error) {
-	version, err := strconv.Atoi(text)
-	if err != nil || version < 1 || version > national.NewestFormatVersion {
-		return 0, fmt.Errorf("invalid format version %.20q, must be 1 to %d", text, national.NewestFormatVersion)
-	}
-
-	return version, nil
 }
 
 // A Draft holds the parts of the national list that the coordinator chooses.
@@ -128,7 +114,6 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 	}
 
 	opts.Policy = cmp.Or(opts.Policy, national.DefaultPolicy())
-	opts.Policy.FormatVersion = cmp.Or(opts.FormatVersion, opts.Policy.FormatVersion)
 	opts.RootNotBefore = caNotBefore(cmp.Or(opts.RootNotBefore, now), now)
 	if err := createKeyDir(dir, len(opts.Roots) == 0); err != nil {
 		return nil, err
@@ -236,6 +221,7 @@ func Load(dir string) (*Coordinator, error) {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
+	c.migrateDraft()
 	return c, nil
 }
 

@@ -29,6 +29,7 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	return c.saveDraft(draft, now)
 }
 
+// draftFromList returns the draft of a successor that changes nothing but an outdated format.
 func draftFromList(doc *national.Document) Draft {
 	return Draft{
 		Operator:            doc.Operator,
@@ -41,7 +42,7 @@ func draftFromList(doc *national.Document) Draft {
 		OutsideCodes:        doc.OutsideCodes,
 		Catalogue:           doc.Catalogue,
 		Extensions:          doc.Extensions,
-	}
+	}.migrated()
 }
 
 // DiscardProvinceChanges resets one province to its entry in the last published list and returns
@@ -110,7 +111,8 @@ func (c *Coordinator) draftEntry(province trust.Province) *national.Province {
 
 // saveDraft stores d if it yields a well-formed list.
 func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
-	if err := d.checkFormat(); err != nil {
+	d = d.migrated()
+	if err := d.checkRootCount(); err != nil {
 		return err
 	}
 

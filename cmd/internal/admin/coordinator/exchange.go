@@ -268,5 +268,7 @@ func (c *Coordinator) Discard(neverPublished bool) error {
 		return err
 	}
 
+	defer c.migrateDraft() // it has waited for the list
+
 	return dropList()
 }

@@ -12,17 +12,16 @@ import (
 func TestRaiseFormat(t *testing.T) {
 	const lifetimeDays = 30
 	c, _ := newCoordinator(t)
-	c.Draft.Policy.FormatVersion = 1
 	signWithKeys(t, c, twoOfThreeKeys, now)
 	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := c.RaiseFormatVersion(1, nil, now); refusalCode(err) != trust.Rollback {
-		t.Errorf("RaiseFormatVersion(1) = %v, want %s", err, trust.Rollback)
+	if err := c.RaiseFormatVersion(2, nil, now); refusalCode(err) != trust.Rollback {
+		t.Errorf("RaiseFormatVersion(2) = %v, want %s", err, trust.Rollback)
 	}
 
-	if err := c.RaiseFormatVersion(2, []trust.Province{"330000"}, now); err != nil {
+	if err := c.RaiseFormatVersion(3, []trust.Province{"330000"}, now); err != nil {
 		t.Fatal(err)
 	}
 
@@ -33,7 +32,7 @@ func TestRaiseFormat(t *testing.T) {
 
 	changes := strings.Join(trusttest.English(p.Changes), "\n")
 	if !strings.Contains(changes, "policy format version") ||
-		!strings.Contains(changes, "330000: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version 2") {
+		!strings.Contains(changes, "330000: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version 3") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", changes)
 	}
 

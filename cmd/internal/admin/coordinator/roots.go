@@ -80,26 +80,19 @@ func (d Draft) DescribeRootCapacity() []phrase.Text {
 	lines := []phrase.Text{phrase.New("Places left for roots and single signers in the national list: %d of %d",
 		d.maxRoots()-len(d.Roots), d.maxRoots())}
 	if len(d.Roots) >= d.maxRoots()*3/4 {
-		lines = append(lines, phrase.New("warning: the places are running out. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead, or let provinces list their own single signers, which needs format version 2; see docs/coordinate/found.md."))
+		lines = append(lines, phrase.New("warning: the places are running out. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead, or let provinces list their own single signers; see docs/coordinate/found.md."))
 	}
 
 	return lines
 }
 
-// checkFormat explains the most common ways in which a draft exceeds its format version. Building the
+// checkRootCount explains the most common way in which a draft exceeds its format's limits. Building the
 // list finds all others.
-func (d Draft) checkFormat() error {
+func (d Draft) checkRootCount() error {
 	if len(d.Roots) > d.maxRoots() {
 		return trust.Refuse(trust.TooLarge,
 			"the national list would have %d roots and single signers, but format version %d allows only %d; admit the root of the signers' CA instead of each signer, or let provinces list their own single signers; see docs/coordinate/found.md",
 			len(d.Roots), d.Policy.FormatVersion, d.maxRoots())
-	}
-
-	hasGrant := slices.ContainsFunc(d.Provinces, func(p national.Province) bool { return p.SingleSigners })
-	if hasGrant && d.Policy.FormatVersion < national.SingleSignersVersion {
-		return trust.Refuse(trust.Malformed,
-			"a province can list its own single signers only from format version %d; run `hutong national set format %d`, and sign and publish that list first",
-			national.SingleSignersVersion, national.SingleSignersVersion)
 	}
 
 	return nil

@@ -19,9 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // What a pilot's directory has in addition to the files of a province's key directory.
@@ -38,10 +36,6 @@ type PilotOptions struct {
 	Dir      string // becomes the province's key directory; must not exist
 	Province province.Options
 	Roots    []*certs.Certificate // if there are none, the coordinator gets a root of its own
-
-	// FormatVersion defaults to the newest. From national.SingleSignersVersion on, the province lists
-	// its own single signers. Otherwise each takes a place in the national list.
-	FormatVersion int
 }
 
 // stagingDir is where a pilot is built. Renaming it to Dir is the last step, so Dir is either
@@ -123,24 +117,17 @@ func (p *Pilot) createKeyDirs(protector keyfile.Protector, now func() trust.Time
 
 	p.province = &Province{keyDir, protector, now}
 	opts := coordinator.Options{
-		OperatorName:  keyDir.NameZH + "试点",
-		NewKeyCount:   1,
-		Threshold:     1,
-		FormatVersion: p.options.FormatVersion,
-		Roots:         p.options.Roots,
+		OperatorName: keyDir.NameZH + "试点",
+		NewKeyCount:  1,
+		Threshold:    1,
+		Roots:        p.options.Roots,
 	}
 	p.coordinator, err = CreateCoordinator(filepath.Join(keyDir.Dir(), PilotCoordinatorDir), protector, opts, now)
 	if err != nil {
 		return err
 	}
 
-	return p.admitProvince(coordinator.AdmissionTerms{AllowSingleSigners: new(p.ListsOwnSingleSigners())})
-}
-
-// ListsOwnSingleSigners reports whether the province has the grant for single signers. Otherwise
-// each signer without a chain takes a place in the national list.
-func (p *Pilot) ListsOwnSingleSigners() bool {
-	return p.coordinator.Draft.Policy.FormatVersion >= national.SingleSignersVersion
+	return p.admitProvince(coordinator.AdmissionTerms{AllowSingleSigners: new(true)})
 }
 
 // Close removes the temporary directory. After Finish there is nothing to remove.
@@ -173,11 +160,6 @@ func (p *Pilot) NewMenu(survey *enrol.Survey) (*enrol.Menu, error) {
 	return menu, nil
 }
 
-// DescribeRootCapacity says how many more signers without a chain the national list can hold.
-func (p *Pilot) DescribeRootCapacity() []phrase.Text {
-	return p.coordinator.Draft.DescribeRootCapacity()
-}
-
 // Admit changes the draft of the national list so that the province may list rows. It makes the
 // certificates without a chain single signers, and allows RSA and the codes of other provinces'
 // authorities if a row needs them. It sets the Err of each row that still cannot be listed, and
@@ -185,17 +167,10 @@ func (p *Pilot) DescribeRootCapacity() []phrase.Text {
 func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
 	p.coordinator.Draft = p.initialDraft
 
-	var singleSigners []*certs.Certificate
 	var terms coordinator.AdmissionTerms
 	for _, row := range rows {
 		row.Err = nil
-		row.AllowSingle = p.ListsOwnSingleSigners()
-		if !row.ChainsToRoot && !row.AllowSingle {
-			var signer []*certs.Certificate
-			signer, row.Err = coordinator.ReadSingleSigner(row.Certificate.Raw)
-			singleSigners = append(singleSigners, signer...)
-		}
-
+		row.AllowSingle = true
 		if row.Certificate.CanVerify(certs.RS256) {
 			terms.AllowRSA = new(true)
 		}
@@ -205,10 +180,6 @@ func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
 		if isForeignIssuer && !slices.Contains(terms.AuthorityPatterns, row.Authority) {
 			terms.AuthorityPatterns = append(terms.AuthorityPatterns, row.Authority)
 		}
-	}
-
-	if err := p.coordinator.AddRoots(singleSigners, p.province.now()); err != nil {
-		return nil, err
 	}
 
 	if err := p.admitProvince(terms); err != nil {

@@ -209,8 +209,9 @@ func TestMoveWithSingleSigners(t *testing.T) {
 func TestPilotIsNotAdmittedUnderALowerFormat(t *testing.T) {
 	w, pilot := newPilot(t)
 	move := trusttest.Must(w.province.RequestMove(pilot, protector))
-	opts := coordinator.Options{OperatorName: "协调方", FormatVersion: 1}
+	opts := coordinator.Options{OperatorName: "协调方"}
 	host := trusttest.Must(coordinator.Create(filepath.Join(t.TempDir(), "national"), protector, opts, now))
+	move.PilotList.Policy.FormatVersion++
 	_, err := host.AdmitMove(move, coordinator.AdmissionTerms{}, protector, now)
-	assertErrorContains(t, "format 1", err, "before you admit the pilot")
+	assertErrorContains(t, "a lower format", err, "before you admit the pilot")
 }

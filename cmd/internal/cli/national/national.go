@@ -55,8 +55,6 @@ func newInitCommand() *cobra.Command {
 	dir := cli.DirFlag(c, "key directory to create")
 	c.Flags().IntVar(&opts.NewKeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&opts.Threshold, "threshold", 2, "number of keys that must sign a list")
-	cli.ParsedFlag(c, &opts.FormatVersion, coordinator.ParseFormatVersion, "format", "",
-		"format version of the signed lists; specify 1 if a member runs release 1.2 or earlier (default: 2)")
 	centre := addCentreFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
 		if opts.OperatorName = args[0]; strings.HasSuffix(opts.OperatorName, ".json") {

@@ -61,8 +61,6 @@ the samples.`
 	menu.AddFlags(c)
 	f.String("fetch-crls", "",
 		"yes if the node can reach the CRL servers that the certificates name, or no to do without CRLs")
-	cli.ParsedFlag(c, &p.options.FormatVersion, coordinator.ParseFormatVersion, "format", "",
-		"format version of the signed lists; specify 1 if the pilot will move into a federation that still has version 1 (default: 2)")
 	f.IntVar(&p.basePort, "base-port", province.DefaultBasePort, `base port, as in "hutong province init"`)
 	return cli.SetAction(c, func(args []string) error {
 		p.prompter = cli.NewPrompter(c)

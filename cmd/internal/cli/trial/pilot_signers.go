@@ -26,13 +26,8 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	dialog := &menu.Dialog{Cmd: p.cmd, Prompter: p.prompter, Menu: signerMenu, IsPilot: true}
 	dialog.Print(w)
 
-	switch {
-	case !slices.ContainsFunc(signerMenu.Entries, isSignerWithoutChain):
-	case pilot.ListsOwnSingleSigners():
+	if slices.ContainsFunc(signerMenu.Entries, isSignerWithoutChain) {
 		cli.PrintIndented(w, 0, "The province itself vouches for each signer or seal maker without a chain, and will need a grant for that if it joins another federation. It is better to admit the CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
-	default:
-		cli.PrintIndented(w, 0, "Each signer or seal maker without a chain takes a place in the national list. It is better to admit its CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
-		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
 	}
 
 	choice, err := dialog.AskForSigners(func(choice *enrol.Choice) error {
@@ -59,10 +54,6 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	})
 	if err != nil {
 		return nil, err
-	}
-
-	if slices.ContainsFunc(choice.Rows, isSignerWithoutChain) && !pilot.ListsOwnSingleSigners() {
-		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
 	}
 
 	_, err = dialog.AskForManual(choice)

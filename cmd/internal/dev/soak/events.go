@@ -21,9 +21,6 @@ const (
 	lossDurationDays  = maxHeadAgeDays + 3
 )
 
-// nextFormat is the format version that the soak puts in force. The federation starts with version 1.
-const nextFormat = national.NewestFormatVersion
-
 // A fault is a node that is dead or frozen.
 type fault struct {
 	endDay int
@@ -80,15 +77,14 @@ func (w *world) planEvents() []plannedEvent {
 	return []plannedEvent{
 		{
 			dayAtPercent(5),
-			"upgrade of one node in three",
-			func(ctx context.Context) error { return w.upgradeNodes(ctx, 0) },
+			"restart of one node in three",
+			func(ctx context.Context) error { return w.restartNodes(ctx, 0) },
 		},
 		{
 			dayAtPercent(5) + 7,
-			"upgrade of the other nodes",
-			func(ctx context.Context) error { return w.upgradeNodes(ctx, 1, 2) },
+			"restart of the other nodes",
+			func(ctx context.Context) error { return w.restartNodes(ctx, 1, 2) },
 		},
-		{dayAtPercent(20), "new format version", w.raiseFormat},
 		{dayAtPercent(40), "new epoch of a province", w.startNewEpoch},
 		{dayAtPercent(50), "loss of a cluster with its disks", w.destroyCluster},
 		{0, "restore from the last backup", w.restoreCluster}, // destroyCluster sets the day
@@ -119,14 +115,12 @@ func (w *world) runPlannedEvent(ctx context.Context) error {
 	return nil
 }
 
-// upgradeNodes restarts the given nodes of each old cluster with support for nextFormat, one at a
-// time.
-func (w *world) upgradeNodes(ctx context.Context, nodeIndexes ...int) error {
+// restartNodes restarts the given nodes of each cluster but the first, one at a time.
+func (w *world) restartNodes(ctx context.Context, nodeIndexes ...int) error {
 	for _, i := range nodeIndexes {
 		err := localnet.Parallel(w.members[1:], func(m *member) error {
 			s := m.servers[i]
 			w.drain(s)
-			s.isOldBuild = false
 			if err := s.Stop(); err != nil {
 				return err
 			}
@@ -143,14 +137,6 @@ func (w *world) upgradeNodes(ctx context.Context, nodeIndexes ...int) error {
 	}
 
 	return nil
-}
-
-func (w *world) raiseFormat(ctx context.Context) error {
-	if err := w.coordinator.RaiseFormatVersion(nextFormat, nil, w.now()); err != nil {
-		return err
-	}
-
-	return w.publishNationalList(ctx)
 }
 
 func (w *world) startNewEpoch(ctx context.Context) error {

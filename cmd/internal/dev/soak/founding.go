@@ -47,7 +47,7 @@ func (w *world) createFederation(ctx context.Context) (err error) {
 	policy := national.Policy{
 		Clocks:        national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadAgeDays * 86400, Grace: 86400},
 		Skew:          3600,
-		FormatVersion: 1,
+		FormatVersion: national.NewestFormatVersion,
 	}
 	options := coordinator.Options{OperatorName: "Hutong soak", Policy: policy, RootNotBefore: validFrom}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now)
@@ -83,7 +83,7 @@ func (w *world) admitProvince(provinceCode trust.Province, validFrom trust.Time)
 		n := &localnet.Node{Binary: w.Binary}
 		m.servers = append(
 			m.servers,
-			&server{Node: n, profilerAddress: freeports.Address(), isOldBuild: len(w.members) > 0},
+			&server{Node: n, profilerAddress: freeports.Address()},
 		)
 	}
 

@@ -3,7 +3,6 @@ package soak
 import (
 	"context"
 	"flag"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -53,7 +52,6 @@ func Serve(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet(NodeCommand, flag.ContinueOnError)
 	configFile := flags.String("config", "", "the node's configuration (YAML)")
 	profilerAddress := flags.String("profiles", "", "address at which to serve profiles")
-	isOldBuild := flags.Bool("old", false, "do not claim to read the newest version of the signed formats")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -61,10 +59,6 @@ func Serve(ctx context.Context, args []string) error {
 	cfg, err := config.Load(*configFile)
 	if err != nil {
 		return err
-	}
-
-	if *isOldBuild {
-		cfg.MaxFormatVersion = nextFormat - 1
 	}
 
 	// configFile is PROVINCE/machines/NODE/node.yaml
@@ -100,7 +94,6 @@ func Serve(ctx context.Context, args []string) error {
 type server struct {
 	*localnet.Node
 	profilerAddress string // host and port
-	isOldBuild      bool   // see Serve
 	isFrozen        bool
 	isServing       bool          // the node has caught up and receives load; guarded by world.mu
 	state           api.NodeState // as of the last world.waitForAgreement
@@ -113,7 +106,6 @@ func (s *server) start() error {
 		s.ConfigFile,
 		"--profiles",
 		s.profilerAddress,
-		fmt.Sprint("--old=", s.isOldBuild),
 	}
 	return s.Start()
 }
