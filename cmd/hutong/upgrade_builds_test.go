@@ -174,13 +174,8 @@ func buildCandidate(t testing.TB) string {
 // A pastRelease names the commit of a released version.
 type pastRelease struct{ version, commit string }
 
-// formatOneReleases are the releases that read only format 1, oldest first. Every 1.x release must be
-// able to federate with them.
-var formatOneReleases = []pastRelease{
-	{"1.0.0", "5bb295fdef96c52999ef35694ea6239e664997b3"},
-	{"1.1.0", "fee01e4a1a8864e81b59efe30b77f37c4113435e"},
-	{"1.2.0", "4a1577ab1a078ef56120cb14889b6c327710a8a3"},
-}
+// firstRelease is where the upgrade test starts.
+var firstRelease = pastRelease{"1.3.0", "589efb7a737b09394d68e7298d4ea6558736d28e"}
 
 func readLastRelease(t *testing.T) pastRelease {
 	text := trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, lastRelease)))
@@ -192,31 +187,41 @@ func readLastRelease(t *testing.T) pastRelease {
 	return pastRelease{line[1], line[2]}
 }
 
-// buildOld builds the last release that has only cluster version 1 and format 1.
-func buildOld(t *testing.T) string {
-	return buildRelease(t, formatOneReleases[len(formatOneReleases)-1])
-}
-
-// buildPastReleases builds formatOneReleases and the last release. It returns the programs oldest first.
+// buildPastReleases returns the programs of firstRelease and, if that is a different one, of the last
+// release.
 func buildPastReleases(t *testing.T) (programs []string) {
-	for _, r := range slices.Concat(formatOneReleases, []pastRelease{readLastRelease(t)}) {
-		programs = append(programs, buildRelease(t, r))
+	for _, r := range slices.Compact([]pastRelease{firstRelease, readLastRelease(t)}) {
+		programs = append(programs, buildRelease(t, r, extractRelease(t, r)))
 	}
 
 	return programs
 }
 
-func buildRelease(t *testing.T, r pastRelease) string {
+// buildVersionOneFounder builds firstRelease without support for cluster version 2. A cluster that this
+// program has founded is one that firstRelease runs without having been finalized.
+func buildVersionOneFounder(t *testing.T) string {
+	sourceDir := extractRelease(t, firstRelease)
+	path := filepath.Join(sourceDir, "consensus/state/version.go")
+	source := strings.Replace(string(trusttest.Must(os.ReadFile(path))), "MaxClusterVersion = 2", "MaxClusterVersion = 1", 1)
+	trusttest.Must(0, os.WriteFile(path, []byte(source), 0o600))
+	return buildRelease(t, firstRelease, sourceDir)
+}
+
+func extractRelease(t *testing.T, r pastRelease) (sourceDir string) {
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("this clone is missing commit %s of release %s (%v); fetch the whole history, for example with `git fetch --unshallow`",
 			r.commit, r.version, err)
 	}
 
 	dir := t.TempDir()
-	program := filepath.Join(dir, "hutong-"+r.version)
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), r.commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
-	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
+	return filepath.Join(dir, "source")
+}
+
+func buildRelease(t *testing.T, r pastRelease, sourceDir string) string {
+	program := filepath.Join(t.TempDir(), "hutong-"+r.version)
+	runIn(t, sourceDir, "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
 	assertVersion(t, program, r.version)
 	return program
 }

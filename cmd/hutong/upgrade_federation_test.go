@@ -35,8 +35,7 @@ type upgrade struct {
 	dir string // the working directory of all commands
 
 	pastReleases []string // the programs of buildPastReleases
-	old          string   // the program of the last release that has only cluster version 1 and format 1
-	last         string   // the program of the release that lastRelease names
+	old          string   // the program of firstRelease
 	candidate    string   // the program of this source
 	later        string   // the program of this source with laterEdits
 	readers      []string // the programs whose commands assertReleasesAgree compares, oldest first
@@ -63,8 +62,8 @@ func startOldFederation(t *testing.T) *upgrade {
 		logOffsets: map[*localnet.Node]int64{},
 	}
 	u.pastReleases = buildPastReleases(t)
-	u.old = u.pastReleases[len(formatOneReleases)-1]
-	u.last = u.pastReleases[len(u.pastReleases)-1]
+	u.old = u.pastReleases[0]
+	founder := buildVersionOneFounder(t)
 	u.candidate = buildCandidate(t)
 	u.readers = []string{u.old, u.candidate}
 	u.later = buildLater(t)
@@ -79,7 +78,7 @@ func startOldFederation(t *testing.T) *upgrade {
 		return u.runLine(u.old, line)
 	}
 
-	runOld("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
+	runOld("national init 国家政务服务平台 --dir national --keys 1 --threshold 1 --format 1")
 	runOld("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 3)))
 	runOld("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBasePort(t.Fatalf, 1)))
 	u.writeFile("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
@@ -124,10 +123,10 @@ func startOldFederation(t *testing.T) *upgrade {
 	}
 
 	for _, bundle := range []string{"node-1", "node-2", "node-3"} {
-		u.shanghai.Nodes = append(u.shanghai.Nodes, start(u.old, "shanghai", bundle, ""))
+		u.shanghai.Nodes = append(u.shanghai.Nodes, start(founder, "shanghai", bundle, ""))
 	}
 
-	u.zhejiang = start(u.pastReleases[0], "zhejiang", "node-1", "")
+	u.zhejiang = start(u.old, "zhejiang", "node-1", "")
 	for _, n := range u.servers {
 		runOld("status --wait 3m --node " + n.URL())
 	}
@@ -139,6 +138,10 @@ func startOldFederation(t *testing.T) *upgrade {
 	u.waitForLists()
 	for _, n := range u.servers {
 		u.waitFor("readiness", n.CheckReady)
+	}
+
+	for _, n := range u.shanghai.Nodes {
+		u.restart(n, u.old)
 	}
 
 	return u

@@ -49,6 +49,8 @@ type upgradeLoad struct {
 	startedAt time.Time
 	stop      func()
 
+	mirrorMu sync.RWMutex // held for reading during a query to the mirror, and for writing while it restarts
+
 	mu         sync.Mutex
 	revoked    []verdict.Request // with the index of the receipt
 	queryCount int
@@ -157,7 +159,8 @@ func (l *upgradeLoad) verifyOne(ctx context.Context) {
 	switch n := rand.N(8); {
 	case n == 0:
 		to = l.zhejiang.Client
-	case n == 1:
+	case n == 1 && l.mirrorMu.TryRLock():
+		defer l.mirrorMu.RUnlock()
 		to = l.mirror.Client
 	case n < 4 && len(l.revoked) > 0: // the index makes a node of Shanghai wait for the revocation
 		in = l.revoked[rand.N(len(l.revoked))]
@@ -178,6 +181,14 @@ func (l *upgradeLoad) verifyOne(ctx context.Context) {
 	case v.Result != want:
 		l.wrongCount++
 	}
+}
+
+// restartMirror sends the mirror's queries to the nodes meanwhile, as a client with several addresses does.
+func (l *upgradeLoad) restartMirror(program string) {
+	l.mirrorMu.Lock()
+	defer l.mirrorMu.Unlock()
+
+	l.restart(l.mirror, program)
 }
 
 func (l *upgradeLoad) stopAndAssertNothingLost() {

@@ -246,37 +246,17 @@ func (u *upgrade) waitForAudits() {
 	}
 }
 
-// assertOldReleaseReadsMirrorFiles has the candidate write a directory for a separated network, and
-// the old release judge all credentials of police from it.
-func (u *upgrade) assertOldReleaseReadsMirrorFiles() {
-	node := u.shanghai.Nodes[0]
-	runOnce := "node run --once --national " + node.Config.NationalPin
-	u.runLine(u.candidate, runOnce+" --dir outer --publish stick --upstream "+node.URL())
-	u.runLine(u.old, runOnce+" --dir inner --upstream stick")
-	for _, c := range u.credentials {
-		if !strings.HasPrefix(c.file, "police") {
-			continue // the status of a file needs subject keys, which a directory does not carry
-		}
-
-		output, _ := u.tryRun(u.t.Context(), u.old, "verify", c.file, "--registry", "inner", "-o", "json")
-		if !strings.Contains(output, fmt.Sprintf(`"result":%q`, c.want)) {
-			u.t.Errorf("the verdict on %s from the mirror files is %s, want %s", c.file, output, c.want)
-		}
-	}
-}
-
-// installBundles packs Shanghai's bundles with one release and installs them with another. They take
-// effect at each server's next start.
-func (u *upgrade) installBundles(packer, installer string) {
-	u.runLine(packer, "province pack --dir shanghai")
+// installBundles packs and installs Shanghai's bundles. They take effect at each server's next start.
+func (u *upgrade) installBundles(program string) {
+	u.runLine(program, "province pack --dir shanghai")
 	for _, bundle := range []string{"node-1", "node-2", "node-3", "pudong"} {
-		u.runLine(installer, fmt.Sprintf("node install shanghai/%s.tar --dir shanghai-%[1]s --passphrase-file shanghai-%[1]s.passphrase",
+		u.runLine(program, fmt.Sprintf("node install shanghai/%s.tar --dir shanghai-%[1]s --passphrase-file shanghai-%[1]s.passphrase",
 			bundle))
 	}
 }
 
 // restoreOldBackup replaces the data of Shanghai's nodes with the old release's backup. The nodes
-// then recover everything newer from Zhejiang, which still runs 1.0.0.
+// then recover everything newer from Zhejiang, which still runs the old release.
 func (u *upgrade) restoreOldBackup(program string) {
 	nodes := u.shanghai.Nodes
 	u.must(localnet.Parallel(nodes, (*localnet.Node).Stop))

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,17 +19,24 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestRollingUpgrade follows docs/operate/nodes.md in a province that 1.2.0 has filled with data, and
-// repeats the upgrade from the last release at the end. A second province runs 1.0.0 until the
-// coordinator wants to raise the format. After each step, the commands of two releases must get the
-// same verdicts from all servers. The second argument of assertReleasesAgree is the program that
-// publishes new lists for that comparison.
+// TestRollingUpgrade follows docs/operate/nodes.md in a province that firstRelease has filled with data,
+// under cluster version 1 and format 1. A second province stays on that release. After each step, the
+// commands of two releases must get the same verdicts from all servers. The second argument of
+// assertReleasesAgree is the program that publishes new lists for that comparison.
 func TestRollingUpgrade(t *testing.T) {
 	u := startOldFederation(t)
 	u.writeProvinceData()
 	u.assertReleasesAgree("before the upgrade", u.old)
+	u.assertVersionsInForce(1, 1)
 
-	u.upgradeProvince()
+	listsBefore := u.fetchPublishedLists(u.shanghai.Nodes[0])
+	for _, program := range slices.Concat(u.pastReleases[1:], []string{u.candidate}) {
+		u.upgradeProvinceUnderLoad(program)
+	}
+
+	u.assertListsConverted(listsBefore)
+	u.assertVersionsInForce(2, 2)
+
 	u.enrol(u.candidate, "tourism", trusttest.AuthorityCode("310000", 14), "--interval 0")
 	u.publishTrustList(u.candidate)
 	code := u.issue(u.old, "tourism") // the old release does not list it
@@ -37,73 +45,22 @@ func TestRollingUpgrade(t *testing.T) {
 	u.recordUsage(u.candidate)
 	u.waitForAudits()
 	u.assertReleasesAgree("after the upgrade", u.candidate)
-	u.useAndRemoveQuerySettings()
-	u.assertOldReleaseReadsMirrorFiles()
-	u.installBundles(u.candidate, u.old)
-
-	u.rollBackProvince(u.old)
-	u.recordUsage(u.old)
-	u.waitForAudits()
-	u.assertReleasesAgree("after the rollback", u.old)
 	u.waitForFileAnswer("hall", "original-not-allowed")
-
-	u.switchNodesUnderLoad(u.candidate)
-	u.assertReleasesAgree("after the second upgrade", u.candidate)
+	u.installBundles(u.candidate)
 	u.waitUntilZhejiangReceivesAll()
-	u.finalizeUnderLoad()
 
 	assertUpgradeToFutureReleaseLosesNothing(t, u)
 
-	// Only a backup leads back from a finalized upgrade.
 	u.readers = []string{u.old, u.candidate}
 	u.restoreOldBackup(u.candidate)
 	u.assertReleasesAgree("after restoring the old backup", u.candidate)
 
-	// Format 2 comes late, because 1.2.0 cannot run under it.
-	u.upgradeUntilFormatCanBeRaised()
-	u.raiseFormatUnderLoad()
-	u.assertFormatOneReleaseLosesNothing(u.assertGivesNoVerdicts)
 	u.listSingleSignerUnderLoad()
-	u.assertFormatOneReleaseLosesNothing(u.assertDoesNotStart)
-
-	u.assertUpgradeFromLastReleaseCanBeUndone()
 }
 
-// upgradeProvince takes Shanghai to the candidate, beginning with its nodes.
-func (u *upgrade) upgradeProvince() {
-	u.switchNodesUnderLoad(u.candidate)
-	u.restart(u.mirror, u.candidate)
-	u.switchConnector(u.candidate)
-}
-
-// rollBackProvince takes Shanghai back to program, ending with its nodes.
-func (u *upgrade) rollBackProvince(program string) {
-	u.switchConnector(program)
-	u.restart(u.mirror, program)
-	u.switchNodesUnderLoad(program)
-}
-
-// assertUpgradeFromLastReleaseCanBeUndone puts Shanghai on the last release and finalizes that release's
-// cluster version. It then upgrades the province to the candidate, and rolls it back.
-func (u *upgrade) assertUpgradeFromLastReleaseCanBeUndone() {
-	u.readers = []string{u.last, u.candidate}
-	u.rollBackProvince(u.last)
-	u.waitFor("the last release's version", func(ctx context.Context) error { return u.finalize(ctx, u.last) })
-	for _, n := range u.shanghai.Nodes {
-		u.waitForConversion(n)
-	}
-
-	u.upgradeProvince()
-	u.assertReleasesAgree("after the upgrade from the last release", u.candidate)
-	u.installBundles(u.candidate, u.last)
-
-	u.rollBackProvince(u.last)
-	u.waitForAudits()
-	u.assertReleasesAgree("after the rollback to the last release", u.last)
-}
-
-// switchNodesUnderLoad restarts Shanghai's nodes with program, one at a time.
-func (u *upgrade) switchNodesUnderLoad(program string) {
+// upgradeProvinceUnderLoad takes Shanghai's nodes to program one at a time, then its mirror and its
+// connector. The first node leads while the others still run the former release.
+func (u *upgrade) upgradeProvinceUnderLoad(program string) {
 	load := startUpgradeLoad(u)
 	defer load.stop()
 
@@ -111,15 +68,18 @@ func (u *upgrade) switchNodesUnderLoad(program string) {
 		u.restart(n, program)
 		if i == 0 {
 			u.makeLeader(n)
+			u.waitForConversion(n)
 			u.assertReleasesAgree(filepath.Base(program)+" leads two nodes of the other release", program)
 		}
 	}
 
+	load.restartMirror(program)
+	u.switchConnector(program)
 	load.stopAndAssertNothingLost()
 }
 
-// assertUpgradeToFutureReleaseLosesNothing installs a release with the additions of laterEdits
-// under load, goes back to the candidate, upgrades again and finalizes.
+// assertUpgradeToFutureReleaseLosesNothing installs a release with the additions of laterEdits under
+// load, and finalizes.
 func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	u.readers = []string{u.old, u.later}
 	nodes := u.shanghai.Nodes
@@ -153,22 +113,20 @@ func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	load := startUpgradeLoad(u)
 	defer load.stop()
 
-	for _, program := range []string{u.later, u.candidate, u.later} {
-		for i, n := range nodes {
-			u.restart(n, program)
-			u.waitFor("a command under the old rule", requestLongToken)
-			if i < len(nodes)-1 {
-				waitForRefusal("behind", finalize)
-			}
+	for i, n := range nodes {
+		u.restart(n, u.later)
+		u.waitFor("a command under the old rule", requestLongToken)
+		if i < len(nodes)-1 {
+			waitForRefusal("behind", finalize)
+		}
 
-			if got := clusterVersion(); got != before {
-				t.Fatalf("a restart changed the cluster version from %d to %d", before, got)
-			}
+		if got := clusterVersion(); got != before {
+			t.Fatalf("a restart changed the cluster version from %d to %d", before, got)
+		}
 
-			if n == first {
-				u.makeLeader(n)
-				u.assertReleasesAgree(filepath.Base(program)+" leads two nodes of the other release", program)
-			}
+		if n == first {
+			u.makeLeader(n)
+			u.assertReleasesAgree("the later release leads two nodes of the candidate", u.later)
 		}
 	}
 
@@ -179,7 +137,7 @@ func assertUpgradeToFutureReleaseLosesNothing(t *testing.T, u *upgrade) {
 	load.stopAndAssertNothingLost()
 	load.assertLeadersOfBothReleasesSigned()
 
-	u.assertOldReleaseRefusesData(first)
+	u.assertNewerDataIsRefused(first)
 	for _, n := range u.servers {
 		u.waitFor("readiness", n.CheckReady)
 		u.waitFor("all revocations", func(ctx context.Context) error { return checkAllRevoked(ctx, n, load.revoked) })

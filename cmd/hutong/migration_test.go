@@ -18,13 +18,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -64,25 +70,31 @@ func TestFrozenData(t *testing.T) {
 	for _, release := range frozenReleases {
 		t.Run(release.version, func(t *testing.T) {
 			nodetest.RunInBubble(t, func(t *testing.T, _ context.Context) {
-				f := thaw(t, release)
-				f.assertResults("the mirror's folder", release.results, "--registry mirror")
-
-				stop := f.startNode("node")
-				f.assertUsageRecords()
-				f.assertResults("the data directory", release.results, "")
-				f.assertConnectorsContinue()
-				f.assertKeyDirectoriesSign()
-				stop()
-
-				f.run(cli.ExitOK, "node install old-bundle.tar --dir restored --passphrase-file bundle.passphrase")
-				f.run(cli.ExitOK, "backup restore province.backup --dir restored --no-other-province "+
-					"--passphrase-file bundle.passphrase")
-				defer f.startNode("restored")()
-
-				f.assertBackupRestored()
+				thaw(t, release).assertOpensWhole()
 			})
 		})
 	}
+}
+
+func (f *thawedRelease) assertOpensWhole() {
+	f.assertResults("the mirror's folder", f.results, "--registry mirror")
+	f.assertMirrorConvertsItself("mirror")
+
+	stop := f.startNode("node")
+	f.assertConverted()
+	f.assertUsageRecords()
+	f.assertResults("the data directory", f.results, "")
+	f.assertConnectorsContinue()
+	f.assertKeyDirectoriesSign()
+	stop()
+
+	f.run(cli.ExitOK, "node install old-bundle.tar --dir restored --passphrase-file bundle.passphrase")
+	f.run(cli.ExitOK, "backup restore province.backup --dir restored --no-other-province "+
+		"--passphrase-file bundle.passphrase")
+	defer f.startNode("restored")()
+
+	f.assertConverted()
+	f.assertBackupRestored()
 }
 
 // A thawedRelease is the content of an archive, in the current directory.
@@ -90,15 +102,24 @@ type thawedRelease struct {
 	frozenRelease
 	t       *testing.T
 	network *memnet.Network
+	log     *slog.Logger // of the nodes
 }
 
 func thaw(t *testing.T, release frozenRelease) *thawedRelease {
-	f := &thawedRelease{frozenRelease: release, t: t, network: memnet.New()}
+	f := &thawedRelease{frozenRelease: release, t: t}
 	archive := f.readFile(filepath.Join("testdata", "frozen", release.version+".tar.gz"))
 	t.Chdir(t.TempDir())
 	f.unpack(archive)
 	f.writeFile("old-bundle.tar", f.readFile("province/node-1.tar")) // publishing may write a new one
+	f.enterFrozenTime()
+	return f
+}
 
+// enterFrozenTime sets up the environment, the network and the clock for the data in the current directory.
+func (f *thawedRelease) enterFrozenTime() {
+	t := f.t
+	f.network = memnet.New()
+	f.log = slog.New(slog.DiscardHandler)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase of the tests")
 	t.Setenv("HUTONG_NODE", frozenNodeURL)
@@ -108,7 +129,6 @@ func thaw(t *testing.T, release frozenRelease) *thawedRelease {
 
 	frozenAt := trusttest.Must(time.Parse(time.RFC3339, strings.TrimSpace(f.readFile("frozen-at"))))
 	time.Sleep(time.Until(frozenAt.Add(time.Second)))
-	return f
 }
 
 func (f *thawedRelease) unpack(archive string) {
@@ -166,7 +186,7 @@ func (f *thawedRelease) startNode(dir string) (stop func()) {
 	cfg := trusttest.Must(config.Load(filepath.Join(dir, config.NodeFile)))
 	cfg.Keys.PassphraseFile = "bundle.passphrase"
 	env := node.Environment{Network: f.network, KeyRounds: 1}
-	n := trusttest.Must(node.OpenWithEnvironment(env, cfg, slog.New(slog.DiscardHandler)))
+	n := trusttest.Must(node.OpenWithEnvironment(env, cfg, f.log))
 
 	ctx, cancel := context.WithCancel(f.t.Context())
 	stopped := make(chan struct{})
@@ -262,12 +282,17 @@ func (f *thawedRelease) assertKeyDirectoriesSign() {
 	nodeClient := trusttest.Must(client.New(frozenNodeURL, client.Config{}))
 	defer nodeClient.Close()
 
-	state := trusttest.Must(nodeClient.Node(f.t.Context()))
-	if got := state.National.Sequence; got != 2 {
+	nodeState := trusttest.Must(nodeClient.Node(f.t.Context()))
+	if got := nodeState.National.Sequence; got != 2 {
 		f.t.Errorf("the national list in force is number %d, want 2", got)
 	}
 
-	if got := state.Provinces[0]; got.TrustList != 2 || got.Anchors != 4 {
+	nationalList := trusttest.Must(national.Read([]byte(f.readFile("national/national.json"))))
+	if got := nationalList.Policy.FormatVersion; got != 2 {
+		f.t.Errorf("the new national list has format %d, want 2", got)
+	}
+
+	if got := nodeState.Provinces[0]; got.TrustList != 2 || got.Anchors != 4 {
 		f.t.Errorf("trust list %d is in force with %d anchors, want list 2 with 4", got.TrustList, got.Anchors)
 	}
 
@@ -284,4 +309,82 @@ func (f *thawedRelease) assertBackupRestored() {
 			f.t.Errorf("after the restore, %s is %s, want invalid", file, got)
 		}
 	}
+}
+
+// assertConverted checks that the running node has converted itself, and serves the published trust list.
+func (f *thawedRelease) assertConverted() {
+	nodeClient := trusttest.Must(client.New(frozenNodeURL, client.Config{}))
+	defer nodeClient.Close()
+
+	token := strings.TrimSpace(f.readFile("operator.token"))
+	versions := trusttest.Must(nodeClient.Upgrade(f.t.Context(), token, false))
+	if versions.InForce != state.VersionListBlocks || versions.Unconverted > 0 {
+		f.t.Errorf("the versions are %+v, want version 2 and nothing unconverted", versions)
+	}
+
+	want := f.readFirstTrustList()
+	served := trusttest.Must(nodeClient.FetchRaw(f.t.Context(), "/v1/trust-lists/310000?digest="+want.Digest.String()))
+	if !bytes.Equal(served, want.Raw) {
+		f.t.Errorf("the first trust list = %.60q, want %.60q", served, want.Raw)
+	}
+}
+
+func (f *thawedRelease) readFirstTrustList() *list.Document {
+	files := trusttest.Must(filepath.Glob("province/published/*.json"))
+	return trusttest.Must(list.Read([]byte(f.readFile(files[0]))))
+}
+
+func (f *thawedRelease) openMirror(disk vfs.FS, dir string) *standalone.Registry {
+	pin := trusttest.Must(national.Read([]byte(f.readFile("national/published/000001.json")))).Digest
+	return trusttest.Must(standalone.Open(standalone.Config{Dir: dir, Pin: pin, FS: disk}))
+}
+
+// assertMirrorConvertsItself runs the registry of the mirror in dir, which has no upstream.
+func (f *thawedRelease) assertMirrorConvertsItself(dir string) {
+	r := f.openMirror(vfs.Default, dir)
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Second)
+	defer cancel()
+
+	trusttest.Must(0, r.Run(ctx))
+	tx := r.ReadTx()
+	unconverted := trusttest.Must(state.CountUnconvertedProvinces(tx.StoreReader()))
+	if tx.View.ClusterVersion != state.VersionListBlocks || unconverted > 0 {
+		f.t.Errorf("%s has version %d and %d unconverted provinces, want 2 and 0", dir, tx.View.ClusterVersion, unconverted)
+	}
+
+	want := f.readFirstTrustList()
+	if got := trusttest.Must(r.ListEnvelope(want.Province, want.Digest)); !bytes.Equal(got, want.Raw) {
+		f.t.Errorf("the trust list in %s = %.60q, want %.60q", dir, got, want.Raw)
+	}
+
+	trusttest.Must(0, errors.Join(tx.Close(), r.Close()))
+	f.assertResults(dir, f.results, "--registry "+dir)
+}
+
+// A nearlyFullDisk has room for updates, but not for a conversion.
+type nearlyFullDisk struct{ vfs.FS }
+
+func (nearlyFullDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 60 << 20}, nil
+}
+
+func TestMirrorWithoutRoomForTheMigration(t *testing.T) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := thaw(t, frozenReleases[0])
+		r := f.openMirror(nearlyFullDisk{vfs.Default}, "mirror")
+		indexBefore := r.View().AppliedIndex
+
+		const want = "free space is 60 MiB, but converting the trust lists needs 65"
+		if err := r.Migrate(ctx); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("Migrate() = %v, want %q", err, want)
+		}
+
+		if view := r.View(); view.ClusterVersion != 1 || view.AppliedIndex != indexBefore {
+			t.Errorf("the mirror has version %d at entry %d, want 1 at %d", view.ClusterVersion, view.AppliedIndex, indexBefore)
+		}
+
+		trusttest.Must(0, r.Close())
+		f.assertResults("without room", f.results, "--registry mirror")
+		f.assertMirrorConvertsItself("mirror")
+	})
 }
