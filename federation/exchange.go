@@ -62,8 +62,7 @@ func (e *exchanger) localSummary(view *registry.View) wire.Summary {
 
 // recordFormatVersion records the format version that a peer has announced. Each peer speaks for its
 // whole province, so the latest announcement counts: a follower hears only from leaders, and would
-// otherwise remember a former leader's version for ever. A release before 1.3 speaks only for itself,
-// but its version 1 is the lowest anyway.
+// otherwise remember a former leader's version for ever.
 func (e *exchanger) recordFormatVersion(id peer.ID, version uint64) {
 	e.net.UpdatePeerState(id, func(p *transport.PeerState) { p.MaxFormatVersion = version })
 	admittedSet := e.net.AdmittedSet()

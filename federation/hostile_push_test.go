@@ -300,8 +300,8 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 // and says which side is outdated.
 func TestPeerWithADifferentProtocolVersion(t *testing.T) {
 	for served, want := range map[protocol.ID]string{
-		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3; the peer runs a release candidate",
-		"/hutong/exchange/4": "only version 4 of this protocol, but this node uses version 3; install a newer release",
+		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3",
+		"/hutong/exchange/4": "only version 4 of this protocol, but this node uses version 3",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, shanghai, zhejiang)

@@ -365,27 +365,6 @@ func TestRelayWithJitterIsKept(t *testing.T) {
 	})
 }
 
-// A province that runs 1.2.0 serves every log, but asks the origin first.
-func TestRelayWithOlderProvinces(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newRelayWorld(t)
-		w.start()
-		for _, number := range []int{1, 4, 7, 10, 12} {
-			relays := w.at[treeProvinces[number]].node.exchanger.fetcher.newRelayQueue(w.origin.code, "")
-			for _, source := range relays.sources {
-				relays.withBudget(source.province, func(b *relayBudget) {
-					b.renew(time.Now())
-					b.exhaust()
-				})
-			}
-		}
-
-		w.loadBatches(2)
-		w.origin.assertServedLeaves(4 * 2) // number 1 gets the leaves with the push
-		w.at[treeProvinces[4]].assertServedLeaves(2)
-	})
-}
-
 // Only the origin knows that number 1 is suspended, so its tree differs from that of the others.
 func TestRelayWithDifferentMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,9 +1,8 @@
 package trust
 
 // CheckVersion compares the version of some data with the only version that this program reads.
-// kind names the data, such as "trust list". A higher version, or that of a release candidate, gets
-// an UnsupportedVersion refusal that states both versions and the remedy. Version 0 never existed,
-// and gets a Malformed refusal.
+// kind names the data, such as "trust list". A different version gets an UnsupportedVersion refusal
+// that states both versions. Version 0 never existed, and gets a Malformed refusal.
 //
 // A reader checks the version before the rest, because a later version may have other members. No
 // signature has been verified by then, so the refusal does not prove that a later version exists.
@@ -17,7 +16,7 @@ func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](kind string, version, sup
 		return Refuse(Malformed, "%s: invalid format version %d, expected %d", kind, version, supportedVersion)
 	case version < supportedVersion:
 		return Refuse(UnsupportedVersion,
-			"%s: format version %d is from a release candidate of 1.0.0, but this program reads only version %d; keep the data for that candidate, or set up the federation again in empty directories and have the authorities resend their statuses",
+			"%s: format version is %d, but this program reads only version %d; no release has written that version",
 			kind, version, supportedVersion)
 	}
 

@@ -19,31 +19,23 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// BenchmarkEnrol compares the CPU time of `enrol` for 10,000 new authorities with that of the four
-// commands that release 1.2.0 needs. The nodes' time is not included.
+// BenchmarkEnrol measures the CPU time of `enrol` for 10,000 new authorities. The nodes' time is not
+// included.
 //
-//	export NEW=$PWD/hutong OLD=/path/to/hutong-1.2.0
+//	export HUTONG_BINARY=$PWD/hutong
 //	go test -tags integration -timeout 1h ./cmd/hutong -run '^$' -bench Enrol -benchtime 1x
 func BenchmarkEnrol(b *testing.B) {
-	if os.Getenv("NEW") == "" || os.Getenv("OLD") == "" {
-		b.Skip("set NEW and OLD to the programs to compare")
+	program := os.Getenv("HUTONG_BINARY")
+	if program == "" {
+		b.Skip("set HUTONG_BINARY to the program to measure")
 	}
 
 	files := b.TempDir()
 	writeEnrolSamples(b, files, 10_000)
 	samples := filepath.Join(files, "samples")
 
-	oldTime := measureCommands(b, os.Getenv("OLD"), files,
-		"province anchor discover --dir sh "+samples,
-		"province anchor import --dir sh anchors.csv --yes",
-		"province try --dir sh "+filepath.Join(samples, "licences"),
-		"province publish --dir sh --yes --wait 10m",
-	)
-	newTime := measureCommands(b, os.Getenv("NEW"), files,
-		"province enrol --dir sh --enrol proposed --yes --wait 10m "+samples)
-
-	b.ReportMetric(oldTime.Seconds(), "old-cpu-s")
-	b.ReportMetric(newTime.Seconds(), "new-cpu-s")
+	cpuTime := measureCommands(b, program, files, "province enrol --dir sh --enrol proposed --yes --wait 10m "+samples)
+	b.ReportMetric(cpuTime.Seconds(), "cpu-s")
 }
 
 // writeEnrolSamples writes root.cer, and the folder samples with a CA and one licence of each authority.

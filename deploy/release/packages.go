@@ -85,7 +85,7 @@ func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...str
 			&files.Content{Source: b.jar, Destination: "/usr/share/hutong/hutong-client.jar"})
 	}
 
-	info = nfpm.WithDefaults(info) // turns 1.0.0-rc.1 into 1.0.0~rc.1, which dpkg and rpm sort before 1.0.0
+	info = nfpm.WithDefaults(info) // turns 2.0.0-rc.1 into 2.0.0~rc.1, which dpkg and rpm sort before 2.0.0
 	path := filepath.Join(filepath.Dir(b.binary), format.ConventionalFileName(info))
 	return writeFile(path, func(w io.Writer) error { return format.Package(info, w) })
 }

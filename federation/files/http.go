@@ -25,7 +25,7 @@ const URLPath = "/v1/files/"
 const NotFreshHeader = "Hutong-Not-Fresh"
 
 // ClusterVersionHeader has the cluster version of the responding node or mirror, as a decimal
-// number. Releases before 1.3 do not send it.
+// number.
 const ClusterVersionHeader = "Hutong-Cluster-Version"
 
 // MediaType is the type of every file.

@@ -40,7 +40,7 @@ func buildPatch(store Store, revisions []*revision, name mirrorfile.FileName) ([
 const maxPatchAttempts = 3
 
 // fetchList returns the trust list that the head pins, in the form of list.Compress. It prefers a
-// patch. The document remains the fallback, because directories and publishers before 1.1 have no
+// patch. The document remains the fallback, because directories have no
 // patches, and a patch's name does not cover the list's signatures, which may be replaced.
 func (j *syncJob) fetchList(ctx context.Context, storedState *registry.Province) ([]byte, error) {
 	id := listpatch.ID{Province: j.province, Target: j.head.TrustList.Digest}

@@ -21,7 +21,7 @@ func (s sourceOfOneFile) String() string                                { return
 // remedy, however often the mirror asks.
 func TestUpstreamWithADifferentFormatVersion(t *testing.T) {
 	for version, want := range map[uint64]string{
-		2: "format version 2 is from a release candidate of 1.0.0, but this program reads only version 3",
+		2: "format version is 2, but this program reads only version 3",
 		4: "format version is 4, but this program reads only version 3; install a newer release",
 	} {
 		base := mirrorfile.Manifest{Version: version, Number: 1, IsBase: true}

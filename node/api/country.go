@@ -98,7 +98,7 @@ type Member struct {
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// Receives says whether the member receives the data of the other admitted members: all,
-	// incomplete or unknown. It is the member's own unsigned claim. Nodes up to 1.2 omit it.
+	// incomplete or unknown. It is the member's own unsigned claim.
 	Receives Reception `json:"receives,omitzero"`
 	// the members whose data this member does not receive, sorted by code; present if Receives is
 	// incomplete

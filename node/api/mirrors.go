@@ -25,7 +25,7 @@ func HasAuthHeaders(r *http.Request) bool {
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the
 // mirror's clock does not matter.
 type MirrorReport struct {
-	// the release that the mirror runs, such as 1.0.0; at most 64 bytes
+	// the release that the mirror runs, such as 1.3.0; at most 64 bytes
 	Release string `json:"release"`
 	// the newest format version that the mirror can read; at least 1
 	FormatVersion  uint64       `json:"formatVersion"`
@@ -35,7 +35,7 @@ type MirrorReport struct {
 	// the number of usage records lost since the mirror started
 	RecordsLost uint64        `json:"recordsLost"`
 	Settings    SettingsStamp `json:"settings,omitzero"`
-	// the mirror's first certificate to expire; release 1.0 neither sends nor accepts it
+	// the mirror's first certificate to expire
 	Certificate *MirrorCertificate `json:"certificate,omitzero"`
 }
 

@@ -27,7 +27,7 @@ type SettingsStamp struct {
 }
 
 // UnusableSettingsPlaceholder is the only entry of SettingsStamp.Restart if the server has refused the
-// document's shared settings. Releases 1.2 and 1.3 exchange this text, so it must not change.
+// document's shared settings. Servers and commands compare this text, so it must not change.
 const UnusableSettingsPlaceholder = "settings that it cannot use (see its log before you restart it)"
 
 // HasUnusableSettings reports whether the server has kept its earlier shared settings, because it cannot
@@ -147,7 +147,7 @@ type Removal struct {
 // A RemovalRequest asks to remove all access entries that match either member.
 type RemovalRequest struct {
 	NameOrDigest string `json:"nameOrDigest,omitzero"`
-	// several names or digests, which are removed in one change; needs release 1.3
+	// several names or digests, which are removed in one change
 	NamesOrDigests []string `json:"namesOrDigests,omitzero"`
 }
 

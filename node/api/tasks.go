@@ -31,8 +31,7 @@ type ExpiringCertificate struct {
 // verifier or its data's age. A forgery can name any authority, so the counts prove nothing.
 type Refusals struct {
 	Counts []RefusalCount `json:"counts"` // the counts by authority and reason, unresolved and frequent ones first
-	// the nodes whose counts are missing, because they did not respond, run release 1.0 or cannot
-	// store usage records
+	// the nodes whose counts are missing, because they did not respond or cannot store usage records
 	Missing []string `json:"missing,omitzero"`
 	// the latest time at which one of the responding nodes began to count
 	Since trust.Time `json:"since,omitzero"`

@@ -60,7 +60,7 @@ func TestHolderProvincesAreChecked(t *testing.T) {
 	}
 }
 
-// Release 1.2.0 refuses settings that mention holderProvinces.
+// An unused setting must not change the signed settings.
 func TestUnusedHolderProvincesAreNotSigned(t *testing.T) {
 	for _, text := range []string{"api: {sharing: {}}", "api: {sharing: {holderProvinces: {}}}"} {
 		shared, err := ParseShared([]byte(text))

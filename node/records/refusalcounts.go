@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// refusalCountsKey names the counts among the store's metadata. Release 1.0 ignores it.
+	// refusalCountsKey names the counts among the store's metadata.
 	refusalCountsKey = "refusals"
 	// refusalDays is the number of days for which refusals are counted.
 	refusalDays = 30

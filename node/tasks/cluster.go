@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The calls between the nodes. Release 1.0 knows neither.
+// The calls between the nodes.
 const (
 	callTasks    = "tasks"
 	callRefusals = "refusals"
@@ -76,7 +76,7 @@ func (s *service) clusterTasks(ctx context.Context) (tasks []Task) {
 	}
 
 	if len(missingIDs) > 0 {
-		tasks = append(tasks, Unknown(fmt.Sprintf("the certificates, disks and other tasks of %s are unknown (no response, or release 1.0)",
+		tasks = append(tasks, Unknown(fmt.Sprintf("the certificates, disks and other tasks of %s are unknown (no response)",
 			strings.Join(missingIDs, ", "))))
 	}
 

@@ -143,7 +143,7 @@ func (r *report) checkRefusals(refusals api.Refusals) {
 
 func (r *report) checkMissingRefusals(refusals api.Refusals) {
 	if len(refusals.Missing) > 0 {
-		r.tasks = append(r.tasks, Unknown(fmt.Sprintf("the refusals counted by %s are unknown (no response, or release 1.0)",
+		r.tasks = append(r.tasks, Unknown(fmt.Sprintf("the refusals counted by %s are unknown (no response)",
 			strings.Join(refusals.Missing, ", "))))
 	}
 }

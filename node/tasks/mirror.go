@@ -19,10 +19,6 @@ var (
 		WhoOperator,
 		"Install the mirror's bundle, and start it. A mirror behind a one-way gate cannot report and needs no bundle, so remove its entry with `hutong province node remove NAME` (docs/operate/mirrors.md).",
 	}
-	adviceUpgradeMirrors = advice{
-		WhoOperator,
-		"Upgrade these mirrors. Until then, run `hutong doctor` on each of them.",
-	}
 	adviceFixMirror = advice{
 		WhoOperator,
 		"Look up the symptom in docs/operate/mirrors.md, \"Troubleshooting\". `journalctl -u hutong -n 50` has the details.",
@@ -50,14 +46,12 @@ func (r *report) checkMirrors(mirrors []api.AdmittedMirror, now trust.Time) {
 
 // checkMirrorCertificates adds one task for all mirrors, because one command renews them all.
 func (r *report) checkMirrorCertificates(mirrors []api.AdmittedMirror, now trust.Time) {
-	var dueNames, unknownNames []string
+	var dueNames []string
 	var deadlines []trust.Time
 	for _, m := range mirrors {
 		switch cert := m.Certificate; {
 		case m.Health == api.MirrorNeverReported: // it has a task already
-		case cert == nil:
-			unknownNames = append(unknownNames, m.Name)
-		case cert.NotAfter.IsZero(): // it serves plain HTTP
+		case cert == nil || cert.NotAfter.IsZero(): // it serves plain HTTP
 		case RenewalLevel(cert.NotBefore, cert.NotAfter, now) != api.LevelOK:
 			dueNames = append(dueNames, m.Name)
 			deadlines = append(deadlines, cert.NotAfter)
@@ -70,12 +64,6 @@ func (r *report) checkMirrorCertificates(mirrors []api.AdmittedMirror, now trust
 		task := r.addTask(levelOf(expiry.Level(deadline, now)), "mirror-certificate", symptom, adviceRotateCertificates)
 		task.Until = deadline
 		task.Command = commandRotateCertificates
-	}
-
-	if len(unknownNames) > 0 {
-		symptom := fmt.Sprintf("the certificates of these mirrors are unknown (release 1.0): %s",
-			strings.Join(unknownNames, ", "))
-		r.addTask(LevelWarning, kindUnknown, symptom, adviceUpgradeMirrors)
 	}
 }
 

@@ -50,11 +50,10 @@ func TestMirrorCertificateTasks(t *testing.T) {
 		certificate *api.MirrorCertificate
 		want        string
 	}{
-		"release 1.0": {nil, "warning unknown"},
-		"plain HTTP":  {&api.MirrorCertificate{}, ""},
-		"not due":     {&api.MirrorCertificate{NotAfter: now + 61*day}, ""},
-		"due":         {&api.MirrorCertificate{NotAfter: now + 59*day}, "routine mirror-certificate"},
-		"expired":     {&api.MirrorCertificate{NotAfter: now - day}, "problem mirror-certificate"},
+		"plain HTTP": {&api.MirrorCertificate{}, ""},
+		"not due":    {&api.MirrorCertificate{NotAfter: now + 61*day}, ""},
+		"due":        {&api.MirrorCertificate{NotAfter: now + 59*day}, "routine mirror-certificate"},
+		"expired":    {&api.MirrorCertificate{NotAfter: now - day}, "problem mirror-certificate"},
 	} {
 		mirror := api.AdmittedMirror{Health: api.MirrorCurrent, Certificate: test.certificate}
 		state := api.NodeState{Mirrors: []api.AdmittedMirror{mirror, mirror}}

@@ -248,7 +248,7 @@ func (r *report) addDifferingAnchorsTask(p *api.ProvinceState) {
 		p.Province, p.DifferingCount, strings.Join(p.DifferingAnchors, ", "))
 	r.addTask(LevelWarning, "evaluation", symptom, advice{
 		WhoOperator,
-		"The stored results stay in use. Finish the upgrade or rollback on all nodes, then have that province run `hutong province publish`. If you have not changed releases, treat this as tampering (docs/operate/nodes.md).",
+		"The stored results stay in use. Finish the upgrade on all nodes, then have that province run `hutong province publish`. If you have not changed releases, treat this as tampering (docs/operate/nodes.md).",
 	})
 }
 

@@ -7,7 +7,7 @@
 // Whatever cannot be determined becomes a task of the kind "unknown".
 //
 // ForNode is a pure function of what a node or mirror tells anybody, so `hutong doctor` can also
-// apply it to release 1.0. Feature applies it to every member of the cluster, and adds the tasks
+// apply it without a token. Feature applies it to every member of the cluster, and adds the tasks
 // about authorities, which need the trust list and the usage records.
 package tasks
 

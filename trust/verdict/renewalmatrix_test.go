@@ -17,9 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// renewalResultsFile has the results of release 1.1.0. To record them again, copy this file into that
-// release, and run TestRenewalMatrix there with HUTONG_RECORD_RENEWALS=1.
-const renewalResultsFile = "testdata/renewals-1.1.0.txt"
+// renewalResultsFile has the expected results. After a deliberate change of the rules, run
+// TestRenewalMatrix with HUTONG_RECORD_RENEWALS=1, and review the difference.
+const renewalResultsFile = "testdata/renewals.txt"
 
 var (
 	renewalStartsAt = issuedAt - 2*day
@@ -114,56 +114,25 @@ func (c renewalCase) isKeyInDoubt(reason certs.Reason) bool {
 	return reason != notInCRL && isAdverse && concernsKey
 }
 
-// applyErratum returns the result that the erratum demands and the reason for any change, given the
-// results of 1.1.0.
-func (c renewalCase) applyErratum(
-	reason certs.Reason,
-	oldResult func(renewalCase) verdict.Result,
-) (verdict.Result, string) {
-	if c.hasSameKey && c.isListed {
-		// The province has listed both certificates, and an equal expiry no longer makes a difference.
-		c.hasSameExpiry = false
-		return oldResult(c), "the newer of two listed certificates decides"
-	}
-
-	if !c.hasSameKey || !c.carriesNew || reason == notInCRL {
-		return oldResult(c), ""
-	}
-
-	if c.crlNamesNew && c.isKeyInDoubt(reason) {
-		return verdict.Indeterminate, "the attached renewal is revoked"
-	}
-
-	mayBeReplaced := reason == certs.Unspecified || !c.isKeyInDoubt(reason)
-	if !c.crlNamesNew && mayBeReplaced && c.sealedAt >= crlEntryAt {
-		return verdict.Indeterminate, "the listed certificate may have been replaced"
-	}
-
-	return oldResult(c), ""
-}
-
-// TestRenewalMatrix crosses renewals with CRLs. Every result must be that of 1.1.0, unless a sentence
-// of the erratum changes it. With -v, the test lists each result that has become valid.
+// TestRenewalMatrix crosses renewals with CRLs. Every result must be the recorded one, and no file
+// may be valid if its key may be stolen.
 func TestRenewalMatrix(t *testing.T) {
 	if os.Getenv("HUTONG_RECORD_RENEWALS") != "" {
 		recordRenewalResults(t)
 		return
 	}
 
-	oldResults := map[string][]string{}
+	wantResults := map[string][]string{}
 	for line := range strings.Lines(string(must(os.ReadFile(renewalResultsFile)))) {
 		name, results, _ := strings.Cut(line, ":")
-		oldResults[name] = strings.Fields(results)
+		wantResults[name] = strings.Fields(results)
 	}
 
-	changeCounts := map[string]int{}
 	for _, c := range allRenewalCases() {
 		for i, reason := range renewalReasons {
 			name := fmt.Sprintf("%s, %s", c, either(reason == notInCRL, "no entry", reason.String()))
-			oldResult := func(c renewalCase) verdict.Result { return verdict.Result(oldResults[c.String()][i]) }
 			got := c.judge(t, reason)
-			want, explanation := c.applyErratum(reason, oldResult)
-			if got != want {
+			if want := verdict.Result(wantResults[c.String()][i]); got != want {
 				t.Errorf("%s: got %s, want %s", name, got, want)
 			}
 
@@ -172,20 +141,7 @@ func TestRenewalMatrix(t *testing.T) {
 			if got == verdict.Valid && c.isKeyInDoubt(reason) && !isRenewalUnseen {
 				t.Errorf("%s: valid, although the key may be stolen", name)
 			}
-
-			if got == oldResult(c) {
-				continue
-			}
-
-			changeCounts[fmt.Sprintf("%s to %s, because %s", oldResult(c), got, explanation)]++
-			if got == verdict.Valid {
-				t.Logf("%s: now valid, because %s", name, explanation)
-			}
 		}
-	}
-
-	for change, count := range changeCounts {
-		t.Logf("%d results change from %s", count, change)
 	}
 }
 

@@ -32,9 +32,8 @@ func newOFDWorld(t *testing.T) *world {
 	return w
 }
 
-// A provincial licence store writes a mining licence's expiry date only into a custom tag. Hutong
-// 1.0.0-rc.2 called such a licence valid years after that date, and did not say that it knew no
-// date. 有效期至 means "valid until", and 有效期自 "valid from".
+// A provincial licence store writes a mining licence's expiry date only into a custom tag. Such a
+// licence must not be valid after that date. 有效期至 means "valid until", and 有效期自 "valid from".
 func TestTaggedDates(t *testing.T) {
 	const (
 		past    = "2026年05月31日"

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -84,21 +83,5 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		if !want.MatchString(fmt.Sprint(err)) || !strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
 			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
 		}
-	}
-}
-
-// An authority that kept its key directory would resend its old batches to a new federation, where
-// they revoke nothing.
-func TestKeyDirectoryOfReleaseCandidateIsRefused(t *testing.T) {
-	dir := t.TempDir()
-	request := trusttest.Must(dsse.New(authority.RequestType, []byte(`{"formatVersion":2}`)).Marshal())
-	if err := os.WriteFile(filepath.Join(dir, authority.RequestFile), request, 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	_, err := authority.Load(dir, keyfile.Protector{})
-	want := "format version 2 is from a release candidate of 1.0.0, but this program reads only version 3"
-	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "set up the federation again") {
-		t.Errorf("Load() = %v, want %q and the remedy", err, want)
 	}
 }

@@ -20,17 +20,13 @@ func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.Sett
 
 // RemoveAccess removes the access entries with the given names or digests, with the guarantees of
 // PublishSettings. It needs an operator's token. If the document in force has none of them, the
-// problem has the status 404. A node before 1.3 refuses more than one name.
+// problem has the status 404.
 func (c *Client) RemoveAccess(
 	ctx context.Context,
 	token string,
 	namesOrDigests ...string,
 ) (api.RemovalResponse, error) {
 	req := api.RemovalRequest{NamesOrDigests: namesOrDigests}
-	if len(namesOrDigests) == 1 {
-		req = api.RemovalRequest{NameOrDigest: namesOrDigests[0]}
-	}
-
 	return call[api.RemovalResponse](
 		ctx,
 		c,

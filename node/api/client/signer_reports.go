@@ -7,7 +7,7 @@ import (
 )
 
 // SignerReports returns what the status log says against certificates and seals. It requires an
-// operator's token. A node of release 1.0 responds with 404.
+// operator's token.
 func (c *Client) SignerReports(
 	ctx context.Context,
 	token string,

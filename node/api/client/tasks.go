@@ -6,8 +6,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// Tasks returns the tasks of the whole cluster. It needs an operator's token. Like the other calls
-// in this file, it fails with status 404 if the node runs release 1.0.
+// Tasks returns the tasks of the whole cluster. It needs an operator's token.
 func (c *Client) Tasks(ctx context.Context, token string) (api.TaskList, error) {
 	return call[api.TaskList](ctx, c, request{path: "/v1/tasks", token: token, target: firstNode})
 }

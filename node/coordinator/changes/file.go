@@ -14,9 +14,6 @@ import (
 
 // A member's file has three lines: the whole record, its summary, and the offset of the summary. A
 // node starts by reading only the last two, because the history can have megabytes.
-//
-// Release 1.2 reads and writes only the first line. It therefore keeps the history after a rollback,
-// and cannot leave an outdated summary behind.
 
 // offsetLineBytes is the size of the last line, including the newline.
 const offsetLineBytes = 11
@@ -49,7 +46,7 @@ func readWholeRecord(path string) (*memberRecord, error) {
 	return decodeRecord(file)
 }
 
-// errNoSummary is returned for a file that release 1.2 or earlier has written.
+// errNoSummary is returned for a file that does not end with the offset of a summary.
 var errNoSummary = errors.New("the file has no summary")
 
 // readSummary returns the summary of the record in the file at path.

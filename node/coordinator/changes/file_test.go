@@ -1,8 +1,6 @@
 package changes
 
 import (
-	"bytes"
-	"encoding/json"
 	"log/slog"
 	"os"
 	"reflect"
@@ -98,23 +96,6 @@ func TestHistoryIsNotAheadOfTheWarnings(t *testing.T) {
 
 	w.recordsByMember[fileTestProvince] = saved
 	assertWholeHistory(t, w, 3)
-}
-
-// Release 1.2 decodes the first JSON value strictly, and writes only that.
-func TestHistorySurvivesARollback(t *testing.T) {
-	w := restartWatcher(t.TempDir())
-	saveLists(w, 5)
-	path := w.pathOf(fileTestProvince)
-	record := trusttest.Must(decodeRecord(bytes.NewReader(trusttest.Must(os.ReadFile(path)))))
-	trusttest.Must(0, os.WriteFile(path, trusttest.Must(json.Marshal(record)), 0o600))
-
-	upgraded := restartWatcher(w.dir)
-	if _, err := readSummary(path); err != nil {
-		t.Errorf("readSummary() after the upgrade = %v, want nil", err)
-	}
-
-	saveLists(upgraded, 1)
-	assertWholeHistory(t, upgraded, 6)
 }
 
 func TestLostHistoryIsRebuilt(t *testing.T) {

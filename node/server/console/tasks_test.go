@@ -89,7 +89,7 @@ func TestOperateTasks(t *testing.T) {
 	refreshUntilShown(p, "tasks-en", "without a successor: 1")
 
 	p.Intercept("*/v1/tasks", 404, `{"code":"not-found"}`)
-	refreshUntilShown(p, "tasks-unknown", "still runs release 1.0")
+	refreshUntilShown(p, "tasks-unknown", "could not respond")
 	p.WaitForText("h1", "unknown")
 
 	officer := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))

@@ -115,7 +115,7 @@ func TestCorrectingRevocationReachesFiles(t *testing.T) {
 	})
 }
 
-// Release 1.0 links files to the subject under the newest key that has events.
+// A log may link a file to the licence's subject under any of its keys.
 func TestStatusesReachFileLinkedUnderSecondKey(t *testing.T) {
 	for _, writer := range []string{"officers", "table"} {
 		t.Run(writer, func(t *testing.T) {

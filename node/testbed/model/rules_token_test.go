@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
@@ -421,31 +420,6 @@ func TestTableMovesFileOnlyToHigherVersion(t *testing.T) {
 			})
 		})
 	}
-}
-
-// The table has an unsent revocation, which a leader of release 1.0 refuses without a second officer. The
-// connector keeps running but sends no heartbeat, so an unrelated licence (bystander) is indeterminate.
-// After the upgrade, it sends both.
-func TestConnectorWaitsForUpgradeOfLeader(t *testing.T) {
-	const steps = "row licence valid, require-second-officer, require-heartbeats, row licence revoked unsynced"
-	runAfterSteps(t, steps, func(t *testing.T, s *simulation) {
-		runForAMinute := func() {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			if err := s.table.connector.Run(ctx); err != nil {
-				t.Fatalf("Run() = %v, want it to keep running", err)
-			}
-		}
-
-		s.registry.hasOldLeader = true
-		runForAMinute()
-		s.assertResult(t, "bystander", "indeterminate")
-
-		s.registry.hasOldLeader = false
-		runForAMinute()
-		s.assertResult(t, "licence", "invalid")
-		s.assertResult(t, "bystander", "valid")
-	})
 }
 
 // A mass revocation in the table has awaited confirmation for two hours. Its documents are indeterminate,

@@ -93,7 +93,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			return response.StatusCode
 		}
 
-		noVersionStatus := sendMirrorReport("1.0.0", 0)
+		noVersionStatus := sendMirrorReport("1.3.0", 0)
 		badReleaseStatus := sendMirrorReport("\x1b[2J", next)
 		if noVersionStatus != http.StatusBadRequest {
 			t.Errorf("status of a report without a format version = %v, want %v", noVersionStatus, http.StatusBadRequest)
@@ -104,7 +104,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		}
 
 		for _, version := range []uint64{next - 1, next} {
-			if status := sendMirrorReport("1.0.0-rc.1", version); status != http.StatusOK {
+			if status := sendMirrorReport("1.4.0-rc.1", version); status != http.StatusOK {
 				t.Fatalf("the mirror's report = %d, want 200", status)
 			}
 

@@ -111,7 +111,7 @@ func (r *Report) checkEnrolment(ctx context.Context, nodeClient *client.Client) 
 	taskList, err := nodeClient.EnrolmentTasks(ctx)
 	if err != nil {
 		r.Findings = append(r.Findings,
-			tasks.Unknown("expiring seals and refused licences are unknown (no response, or release 1.0)"))
+			tasks.Unknown("expiring seals and refused licences are unknown (no response)"))
 		return
 	}
 

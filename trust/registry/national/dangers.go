@@ -87,7 +87,7 @@ func dangerousFormatChanges(old, new *Document) []phrase.Text {
 	}
 
 	return []phrase.Text{
-		phrase.New("DANGEROUS: format version %d comes into force everywhere, and can never be lowered. No node, mirror or workstation can go back to a release that does not read it; for version 2, that is 1.2 or earlier",
+		phrase.New("DANGEROUS: format version %d comes into force everywhere, and can never be lowered. No node, mirror or workstation can go back to a release that does not read it",
 			new.Policy.FormatVersion),
 	}
 }

@@ -214,7 +214,7 @@ func TestNodeLearnsWhichBundleIsInstalled(t *testing.T) {
 		return trusttest.Must(config.LoadAndVerify(filepath.Join(at.Dir, config.NodeFile))).SourceFile.Bundle
 	}
 	if got := installedState(); got != nil {
-		t.Errorf("state of a bundle from release 1.2 = %v, want nil", got)
+		t.Errorf("state of a bundle without a digest of its inputs = %v, want nil", got)
 	}
 
 	b := newBundle(t, func(b *Bundle) {

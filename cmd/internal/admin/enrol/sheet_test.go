@@ -280,7 +280,7 @@ func TestDeclinedRowsKeepTheirCertificates(t *testing.T) {
 	note := make([]string, len(cells[0]))
 	note[slices.Index(cells[0], "name")] = "ask the bureau"
 
-	// A spreadsheet of release 1.0 does not have this column.
+	// This column is optional.
 	cells[0][slices.Index(cells[0], "renews")] = "b"
 
 	rows, declined, err := ReadSheet(saveAsCSV(append(cells, note), ','))

@@ -522,7 +522,7 @@ func TestListedSuccessorGainsGrantsWithOldAnchor(t *testing.T) {
 			template := w.renewalTemplate()
 			template.NotBefore = daysFromNow(test.startDay)
 			next := w.listRenewalWithoutPDF(template)
-			if !test.isRecorded { // as in a list of release 1.1
+			if !test.isRecorded { // a list need not record a renewal
 				w.province.TrustList.Draft.AnchorsOf(bureauCode)[1].Reason = ""
 			}
 

@@ -1,13 +1,11 @@
 package province
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -84,7 +82,7 @@ func (p *Province) ExpectedBundles() (bundles []ExpectedBundle, _ error) {
 			NodeID:  m.id,
 			Mirror:  m.mirror != nil,
 			Inputs:  contents.inputs,
-			IsStale: contents.isOldBundleStale(),
+			IsStale: contents.oldBundle != nil && contents.hasNewInputs(),
 		}
 		if !contents.hasNewInputs() {
 			expected.WrittenSerial = contents.oldBundle.Serial
@@ -94,15 +92,4 @@ func (p *Province) ExpectedBundles() (bundles []ExpectedBundle, _ error) {
 	}
 
 	return bundles, nil
-}
-
-func (c *bundleContents) isOldBundleStale() bool {
-	switch {
-	case c.oldBundle == nil:
-		return false
-	case c.oldBundle.Inputs().IsZero(): // it is from an earlier release, so only node.yaml can be compared
-		return !bytes.Equal(signedfile.Body(c.oldBundle.Files[config.NodeFile]), c.Files[config.NodeFile])
-	}
-
-	return c.hasNewInputs()
 }

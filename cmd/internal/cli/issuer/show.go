@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -162,10 +161,7 @@ func (s *sender) countHeldChanges(ctx context.Context) int {
 	}
 
 	held, err := s.nodeClient.HeldChanges(ctx, s.token)
-	problem, isProblem := errors.AsType[*client.ProblemError](err)
-	if isProblem && problem.Status == http.StatusNotFound {
-		s.notices.Printf("This node cannot show changes that are on hold until it is upgraded to 1.1.\n")
-	} else if err != nil {
+	if err != nil {
 		s.notices.Printf("WARNING: %s\n", err)
 	}
 
@@ -176,7 +172,7 @@ func (s *sender) countHeldChanges(ctx context.Context) int {
 func (s *sender) fetchRefusals(ctx context.Context) []api.RefusalCount {
 	refusals, err := s.nodeClient.Refusals(ctx, s.token)
 	if err != nil || len(refusals.Missing) > 0 {
-		s.notices.Printf("The counts of refused licences are incomplete, because a node did not respond or runs release 1.0.\n")
+		s.notices.Printf("The counts of refused licences are incomplete, because a node did not respond.\n")
 	}
 
 	if refusals.Off {

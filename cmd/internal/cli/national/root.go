@@ -112,7 +112,7 @@ func warnOfRootChange(c *cobra.Command, coord *coordinator.Coordinator) {
 		return
 	}
 
-	cli.Stderr(c).Printf("After a change of roots, every node and mirror evaluates all trust lists again, and other provinces' credentials may be indeterminate until it has finished. With 300,000 anchors this takes a few seconds, or about a minute if anchors lose their root. Nodes that still run 1.0 may take much longer, so have them upgraded first. Publish outside office hours.\n")
+	cli.Stderr(c).Printf("After a change of roots, every node and mirror evaluates all trust lists again, and other provinces' credentials may be indeterminate until it has finished. With 300,000 anchors this takes a few seconds, or about a minute if anchors lose their root.\n")
 }
 
 func newRootAddAction(ws *workspace) action {

@@ -183,7 +183,7 @@ func receptionCell(m api.Member, maxCodes int) phrase.Text {
 	}
 
 	if len(m.Missing) == 0 {
-		return phrase.New("unknown") // also the response of an older node
+		return phrase.New("unknown")
 	}
 
 	var codes []string

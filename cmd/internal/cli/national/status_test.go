@@ -19,7 +19,6 @@ func TestReceptionCell(t *testing.T) {
 	}{
 		{"everything arrives", api.Member{Receives: api.ReceivesAll}, "all"},
 		{"no report", api.Member{Receives: api.ReceivesUnknown}, "unknown"},
-		{"an older node", api.Member{}, "unknown"},
 		{"a value of a newer node", api.Member{Receives: "most"}, "unknown"},
 		{"one province", lacking("440000"), "lacks 440000"},
 		{"many provinces", lacking("110000", "120000", "130000", "140000", "150000"), "lacks 110000 120000 130000 +2"},

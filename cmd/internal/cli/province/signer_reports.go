@@ -2,9 +2,6 @@ package province
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/rollout"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 )
 
 // signerReportsTimeout limits one request, for which a node reads all its events about seals.
@@ -62,14 +58,9 @@ func (f *reportFetcher) fetchFrom(node *rollout.Node, req api.SignerReportsReque
 	ctx, cancel := context.WithTimeout(f.cmd.Context(), signerReportsTimeout)
 	defer cancel()
 
-	reports, err := rollout.WithToken(f.nodes, func(token string) (api.SignerReports, error) {
+	return rollout.WithToken(f.nodes, func(token string) (api.SignerReports, error) {
 		return node.SignerReports(ctx, token, req)
 	})
-	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
-		return reports, fmt.Errorf("%s cannot report lost seals; upgrade the nodes to 1.1 or later", node.Address)
-	}
-
-	return reports, err
 }
 
 func (f *reportFetcher) close() {

@@ -85,7 +85,7 @@ func brokenPromises(promised, facts []string) []string {
 
 // docs/reference/stable.txt lists the routes, codes, formats, protocols and test vectors that must
 // not change in 1.x. The same facts are collected from the source, and must not break any line of
-// that file. API responses must also stay compatible with earlier releases. -update rewrites the
+// that file. API responses must also stay compatible with the recorded ones. -update rewrites the
 // file.
 func TestStable(t *testing.T) {
 	t.Chdir(repository)

@@ -157,7 +157,7 @@ func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.Pendi
 		return readErr
 	})
 
-	// The name is not stored, because release 1.1 would drop a request with that member.
+	// The name is not part of a stored request.
 	view := h.cfg.Registry.View()
 	for i, request := range requests {
 		requests[i].AuthorityName = h.cfg.Settings().OfficeName(view, request.Province, string(request.Authority))

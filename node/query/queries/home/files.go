@@ -120,7 +120,7 @@ func (r *responder) namesForRequester(licenceNames query.SearchResult, file *cop
 	isAskedByLocalName := r.requestedName.LocalNumber() != ""
 	switch {
 	case isAskedByLocalName && file.HasLocalNumber():
-		// Release 1.2 compares the file only with Identifier.
+		// In a query by local name, the requester compares the file only with Identifier.
 		return []query.SearchResult{{Identifier: licenceNames.LocalName}}
 	case isAskedByLocalName:
 		return []query.SearchResult{{Identifier: licenceNames.Identifier}}

@@ -61,10 +61,10 @@ func TestRequesterChecksTheLocalNameOfAFile(t *testing.T) {
 	nameOfOtherType := identifier.LocalName(titleType, f.police.Code, localNumber)
 	nameOfOtherIssuer := identifier.LocalName(cardType, "1", localNumber)
 	for name, c := range map[string]struct{ askedName, localName, want string }{
-		"no local name":    {f.licenceID, "", "wrong-file"},
-		"another type's":   {f.licenceID, nameOfOtherType, "wrong-file"},
-		"another issuer's": {f.licenceID, nameOfOtherIssuer, "wrong-file"},
-		"ignored, as by release 1.2, in a query by local name": {ownName, "", "original ofd"},
+		"no local name":                    {f.licenceID, "", "wrong-file"},
+		"another type's":                   {f.licenceID, nameOfOtherType, "wrong-file"},
+		"another issuer's":                 {f.licenceID, nameOfOtherIssuer, "wrong-file"},
+		"ignored in a query by local name": {ownName, "", "original ofd"},
 	} {
 		setLocalName := func(a *query.Answer) {
 			for i := range a.Found {

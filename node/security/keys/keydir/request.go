@@ -11,9 +11,7 @@ import (
 )
 
 // RequestVersion is the formatVersion of every request. The key directory of a province or an
-// authority holds its request, so the version check also refuses a release candidate's key
-// directory. A new federation would accept the batches stored in such a directory, but they name
-// licences under the old subject key and would revoke nothing.
+// authority holds its request, so this is the version of that directory too.
 const RequestVersion = 3
 
 // MaxRequestBytes bounds a request in its envelope.

@@ -22,7 +22,7 @@ const impacts = [
 ];
 
 /** Returns the authority's tasks. If they cannot be loaded, one task says so. */
-export const loadTasks = () => callAPI("authority/tasks").then((list) => list.tasks, (error) => [unknownTask(error)]);
+export const loadTasks = () => callAPI("authority/tasks").then((list) => list.tasks, () => [unknownTask()]);
 
 /** Returns { stopsAll, title, cause } for the task that stops the most licences, or null if none does. */
 export function worstImpact(tasks) {

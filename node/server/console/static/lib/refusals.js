@@ -19,8 +19,8 @@ const headings = [
 ];
 
 const scope = t(
-  "统计各省“无法判定”的核验次数。不含：因核验方自身或其数据过时造成的、已吊销或过期的证照、无法对应到唯一机关的文件、离线核验，以及仍运行 1.0 版的省份遇到的未登记印章。对未登记印章的文件，每台服务器每天为每个机关最多报告 100 次。伪造文件可冒用任何机关的名义。",
-  "These are indeterminate checks in any province. They leave out those caused by the verifier or its outdated data, revoked and expired licences, files that point to no single authority, offline checks, and unlisted seals in provinces that still run 1.0. For unlisted seals, each server reports at most 100 checks a day per authority. A forgery can name any authority."
+  "统计各省“无法判定”的核验次数。不含：因核验方自身或其数据过时造成的、已吊销或过期的证照、无法对应到唯一机关的文件，以及离线核验。对未登记印章的文件，每台服务器每天为每个机关最多报告 100 次。伪造文件可冒用任何机关的名义。",
+  "These are indeterminate checks in any province. They leave out those caused by the verifier or its outdated data, revoked and expired licences, files that point to no single authority, and offline checks. For unlisted seals, each server reports at most 100 checks a day per authority. A forgery can name any authority."
 );
 
 function exportCounts(counts) {

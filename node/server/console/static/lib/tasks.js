@@ -27,14 +27,11 @@ export function iconForTasks(tasks) {
 }
 
 /** Returns the task that stands for a list which could not be loaded. */
-export const unknownTask = (error) => ({
+export const unknownTask = () => ({
   kind: "unknown",
   level: "warning",
   title: { zh: "无法获取待办事项", en: "The tasks are unknown" },
-  text:
-    error.status === 404
-      ? { zh: "应答的节点仍在运行 1.0 版，请完成升级。", en: "The node that responded still runs release 1.0. Finish the upgrade." }
-      : { zh: "节点未能应答，正在重试。", en: "The node could not respond. Retrying…" },
+  text: { zh: "节点未能应答，正在重试。", en: "The node could not respond. Retrying…" },
 });
 
 // The node encloses commands in backticks.

@@ -45,7 +45,7 @@ export async function loadDashboardData() {
     callAPI("federation"),
     callAPI("cluster/members"),
     callAPI("cluster/reports"),
-    callAPI("tasks").then((list) => list.tasks, (error) => [unknownTask(error)]),
+    callAPI("tasks").then((list) => list.tasks, () => [unknownTask()]),
   ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
