@@ -21,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node"
@@ -277,6 +278,7 @@ func (f *thawedRelease) assertHoldContinues(authority, table, heldState, flags s
 func (f *thawedRelease) assertKeyDirectoriesSign() {
 	f.run(cli.ExitOK, "national set policy --max-head-age 10m --dir national")
 	f.run(cli.ExitOK, "national sign national/national.json --dir signer --yes")
+	f.run(cli.ExitOK, "province pack --dir province") // a bundle of 1.0.0 counts as out of date
 	f.run(cli.ExitOK, "province publish --dir province --yes")
 
 	nodeClient := trusttest.Must(client.New(frozenNodeURL, client.Config{}))
@@ -335,7 +337,7 @@ func (f *thawedRelease) readFirstTrustList() *list.Document {
 }
 
 func (f *thawedRelease) openMirror(disk vfs.FS, dir string) *standalone.Registry {
-	pin := trusttest.Must(national.Read([]byte(f.readFile("national/published/000001.json")))).Digest
+	pin := trusttest.Must(datadir.ReadIdentity(disk, disk.PathJoin(dir, "registry"))).Pin
 	return trusttest.Must(standalone.Open(standalone.Config{Dir: dir, Pin: pin, FS: disk}))
 }
 

@@ -2,16 +2,20 @@ package httpapi_test
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/tasks"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 type fakeHealth consensus.Health
@@ -116,5 +120,28 @@ func TestVerdictWithClockInDoubt(t *testing.T) {
 	}).Body.String()
 	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
 		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)
+	}
+}
+
+// A cluster without room for its conversion stays ready, and has a task that says how much it needs.
+func TestMigrationProblemIsATask(t *testing.T) {
+	const problem = "n2 has 10 MiB of free disk space, but converting the trust lists needs 65 MiB on every node"
+	now := trust.Time(1_800_000_000)
+	server := apitest.SharedWorld(t).NewServerWith(t, func(cfg *apitest.Config) {
+		cfg.RegistryReader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
+		cfg.Clock = func() time.Time { return now.Std() }
+		cfg.OperateConfig.Health = fakeHealth{MigrationProblem: problem}
+	})
+
+	if got := server.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK {
+		t.Errorf("GET /readyz = %d %q, want 200", got.Code, got.Body)
+	}
+
+	var facts tasks.NodeFacts
+	trusttest.Must(0, json.Unmarshal(server.Send(apitest.Request{Path: "/v1/node"}).Body.Bytes(), &facts.State))
+	got := tasks.ForNode(&facts, now)
+	isReported := func(task tasks.Task) bool { return task.Level == tasks.LevelProblem && task.Symptom == problem }
+	if !slices.ContainsFunc(got, isReported) {
+		t.Errorf("tasks = %+v, want the problem %q", got, problem)
 	}
 }

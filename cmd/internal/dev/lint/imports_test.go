@@ -65,6 +65,7 @@ var importers = map[string][]string{
 		"node/tools/connector",
 		"node/testbed/nodetest",
 		"node/testbed/model",
+		"cmd/hutong", // its tests open the frozen mirrors on faulty disks
 	},
 	"github.com/jackc/pgx": {
 		"node/records/postgres",
