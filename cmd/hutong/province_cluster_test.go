@@ -342,7 +342,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	var removed []api.Removal
 	_ = json.Unmarshal(body, &request)
 	for _, e := range f.nodeSettings(i).Access {
-		if e.Name == request.NameOrDigest {
+		if slices.Contains(request.NamesOrDigests, e.Name) {
 			removed = append(removed, api.Removal{Entry: e.EntryID(), Name: e.Name, By: "li", At: cli.Now()})
 		}
 	}

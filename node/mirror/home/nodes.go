@@ -13,7 +13,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -125,8 +124,6 @@ func (l *Link) call(ctx context.Context, path, contentType string, body []byte) 
 	return nil, errs
 }
 
-var errMalformed = errors.New("the node rejected the request as malformed")
-
 func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 	ctx, watchdog := api.WatchRequest(ctx, callTimeout)
 	defer watchdog.Stop()
@@ -149,10 +146,6 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 	var problem api.Problem
 	if strictjson.UnmarshalResponse(respBody, &problem) == nil && problem.Code == "unauthorized" {
 		return nil, errNotAdmitted
-	}
-
-	if problem.Code == string(trust.Malformed) {
-		return nil, errMalformed
 	}
 
 	return nil, fmt.Errorf("the node responded with status %d %.40s", resp.StatusCode, problem.Code)
