@@ -65,7 +65,7 @@ func runNodeUntilKilled(t *testing.T, killPoint string) {
 				time.Sleep(50 * time.Microsecond)
 			}
 
-			killProcess()
+			killSelf()
 		}()
 	}
 
@@ -77,14 +77,14 @@ func runNodeUntilKilled(t *testing.T, killPoint string) {
 	})
 }
 
-func killProcess() { trusttest.Must(0, syscall.Kill(os.Getpid(), syscall.SIGKILL)) }
+func killSelf() { trusttest.Must(0, syscall.Kill(os.Getpid(), syscall.SIGKILL)) }
 
 // A killingWriter kills the process when its text is written.
 type killingWriter string
 
 func (w killingWriter) Write(line []byte) (int, error) {
 	if strings.Contains(string(line), string(w)) {
-		killProcess()
+		killSelf()
 	}
 
 	return len(line), nil
@@ -92,7 +92,7 @@ func (w killingWriter) Write(line []byte) (int, error) {
 
 // The mirror's folder is copied before each write of the migration, as a killed process would leave it.
 func TestMirrorIsKilledDuringMigration(t *testing.T) {
-	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, _ context.Context) {
 		f := thaw(t, frozenReleases[0])
 		disk := vfs.NewCrashableMem()
 		trusttest.Must(vfs.Clone(vfs.Default, disk, "mirror", "/mirror", vfs.CloneSync))
@@ -114,7 +114,7 @@ func TestMirrorIsKilledDuringMigration(t *testing.T) {
 		mu.Lock()
 		isMigrating = true
 		mu.Unlock()
-		trusttest.Must(0, r.Migrate(ctx))
+		trusttest.Must(0, r.Migrate(t.Context()))
 		trusttest.Must(0, r.Close())
 		if len(copies) < 3 {
 			t.Fatalf("the migration made %d writes, want one for each of its three entries", len(copies))

@@ -371,13 +371,13 @@ func (nearlyFullDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func TestMirrorWithoutRoomForTheMigration(t *testing.T) {
-	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, _ context.Context) {
 		f := thaw(t, frozenReleases[0])
 		r := f.openMirror(nearlyFullDisk{vfs.Default}, "mirror")
 		indexBefore := r.View().AppliedIndex
 
 		const want = "free space is 60 MiB, but converting the trust lists needs 65"
-		if err := r.Migrate(ctx); !strings.Contains(fmt.Sprint(err), want) {
+		if err := r.Migrate(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("Migrate() = %v, want %q", err, want)
 		}
 
