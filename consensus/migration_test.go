@@ -263,7 +263,8 @@ func (c *upgradedCluster) assertMigrationWaits(reason string) {
 	p := c.world.Provinces[local]
 	err := c.leader().PublishTrustList(c.t.Context(), p.NextList(nil).Raw)
 	p.Lists = p.Lists[:len(p.Lists)-1]
-	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.NotReady || !strings.Contains(refusal.Detail, reason) {
+	refusal, ok := trust.AsRefusal(err)
+	if !ok || refusal.Code != trust.NotReady || !strings.Contains(refusal.Detail, reason) {
 		c.t.Errorf("PublishTrustList() = %v, want %s because %s", err, trust.NotReady, reason)
 	}
 

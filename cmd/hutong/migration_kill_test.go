@@ -105,7 +105,8 @@ func TestMirrorIsKilledDuringMigration(t *testing.T) {
 			defer mu.Unlock()
 
 			if isMigrating {
-				copies = append(copies, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
+				keepAll := vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}
+				copies = append(copies, disk.CrashClone(keepAll))
 			}
 
 			return consensustest.NoFault

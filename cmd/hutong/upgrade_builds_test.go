@@ -202,7 +202,8 @@ func buildPastReleases(t *testing.T) (programs []string) {
 func buildVersionOneFounder(t *testing.T) string {
 	sourceDir := extractRelease(t, firstRelease)
 	path := filepath.Join(sourceDir, "consensus/state/version.go")
-	source := strings.Replace(string(trusttest.Must(os.ReadFile(path))), "MaxClusterVersion = 2", "MaxClusterVersion = 1", 1)
+	source := string(trusttest.Must(os.ReadFile(path)))
+	source = strings.Replace(source, "MaxClusterVersion = 2", "MaxClusterVersion = 1", 1)
 	trusttest.Must(0, os.WriteFile(path, []byte(source), 0o600))
 	return buildRelease(t, firstRelease, sourceDir)
 }

@@ -69,7 +69,8 @@ func TestListOutForSigningKeepsItsFormat(t *testing.T) {
 		"signed here": func(t *testing.T, c *coordinator.Coordinator) { signWithKeys(t, c, 1, now+1) },
 		"signed elsewhere": func(_ *testing.T, c *coordinator.Coordinator) {
 			doc := trusttest.Must(c.PrepareForSigning(now+1, signing.DefaultLifetimeDays))
-			signed := trusttest.Must(coordinator.SignListCopy(doc, c.LastPublished(), c.KeyFile(0), protector, c.IsDiscarded))
+			prev := c.LastPublished()
+			signed := trusttest.Must(coordinator.SignListCopy(doc, prev, c.KeyFile(0), protector, c.IsDiscarded))
 			trusttest.Must(0, keydir.WriteFile(c.ExchangeFile(), signed))
 		},
 	} {

@@ -160,10 +160,10 @@ func (p *Pilot) NewMenu(survey *enrol.Survey) (*enrol.Menu, error) {
 	return menu, nil
 }
 
-// Admit changes the draft of the national list so that the province may list rows. It makes the
-// certificates without a chain single signers, and allows RSA and the codes of other provinces'
-// authorities if a row needs them. It sets the Err of each row that still cannot be listed, and
-// returns the plan for their import. Each call replaces the changes of the previous one.
+// Admit changes the draft of the national list so that the province may list rows. It lets the
+// province list those without a chain as single signers, and allows RSA and the codes of other
+// provinces' authorities if a row needs them. It sets the Err of each row that still cannot be listed,
+// and returns the plan for their import. Each call replaces the changes of the previous one.
 func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
 	p.coordinator.Draft = p.initialDraft
 

@@ -41,6 +41,7 @@ func TestOldReleasePattern(t *testing.T) {
 
 // Only a migration may know which release wrote some data; see rule 5 of CONTRIBUTING.md.
 func TestOnlyMigrationsNameOldReleases(t *testing.T) {
+	const thisFile = "cmd/internal/dev/lint/releases_test.go"
 	t.Chdir(repository)
 	extensions := []string{".go", ".js", ".html", ".java", ".py", ".sh", ".txt", ".txtar", ".yml", ".yaml"}
 	trusttest.Must(0, filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
@@ -52,7 +53,7 @@ func TestOnlyMigrationsNameOldReleases(t *testing.T) {
 			return fs.SkipDir
 		}
 
-		isExempt := strings.Contains(path, "migrat") || filepath.ToSlash(path) == "cmd/internal/dev/lint/releases_test.go"
+		isExempt := strings.Contains(path, "migrat") || filepath.ToSlash(path) == thisFile
 		if entry.IsDir() || isExempt || !slices.Contains(extensions, filepath.Ext(path)) {
 			return nil
 		}
