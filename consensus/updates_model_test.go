@@ -3,6 +3,7 @@
 package consensus
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -41,9 +42,21 @@ type delivery struct {
 type model struct {
 	t          *testing.T
 	verifier   *accept.Verifier // only verifies
+	recorder   *commandRecorder
 	deliveries []delivery
 	lists      map[trust.Digest]bool // that list keys signed and an honest cluster published
 	roots      map[trust.Digest]bool // of the logs that it published
+}
+
+// A commandRecorder collects the commands that must precede the one that a verification returns.
+type commandRecorder struct {
+	accept.Proposer
+	commands []any
+}
+
+func (r *commandRecorder) Commit(_ context.Context, command any) (state.Reply, error) {
+	r.commands = append(r.commands, command)
+	return state.Reply{}, nil
 }
 
 // A modelState is the content of a database and its successor for each delivery.
@@ -58,11 +71,17 @@ func newModel(t *testing.T) *model {
 	w := consensustest.NewWorld()
 	clock := consensustest.StartTime + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
+	m.recorder = new(commandRecorder)
 	m.verifier = accept.New(accept.Config{
 		LocalProvince: local,
 		Pin:           w.NationalLists[0].Digest,
 		Now:           func() trust.Time { return clock },
 		Source:        replica.New(Config{LocalProvince: local}).StateSource(),
+		Proposer:      m.recorder,
+		RaiseToListBlocks: func(ctx context.Context) error {
+			_, err := m.recorder.Commit(ctx, &state.RaiseClusterVersion{Version: state.VersionListBlocks})
+			return err
+		},
 	})
 	p := w.Provinces[foreign]
 	const honest, hostile = true, false
@@ -274,25 +293,18 @@ func (m *model) exploreSuccessors(
 	return found
 }
 
-// apply applies a command and returns the next state and the sender's error.
+// apply applies a command after the recorded ones, and returns the next state and the sender's error.
 func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	m.t.Helper()
 	s, machine := m.loadState(from.contents)
 	defer s.Close()
 
-	command, err := state.EncodeCommand(body)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-
-	b := s.NewBatch()
-	reply, err := machine.Apply(b, machine.AppliedIndex()+1, 1, command)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-
-	if err := b.Commit(); err != nil {
-		m.t.Fatal(err)
+	var reply state.Reply
+	for _, command := range append(m.recorder.commands, body) {
+		b := s.NewBatch()
+		data := consensustest.Must(state.EncodeCommand(command))
+		reply = consensustest.Must(machine.Apply(b, machine.AppliedIndex()+1, 1, data))
+		consensustest.Must(0, b.Commit())
 	}
 
 	to := &modelState{view: machine.View(), contents: map[string][]byte{}}
@@ -316,6 +328,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 
 // verify runs the leader's verification.
 func (m *model) verify(d *ReadTx, what delivery) (any, error) {
+	m.recorder.commands = nil
 	if what.national != nil {
 		return m.verifier.VerifyNationalLists(m.t.Context(), d, what.national)
 	}

@@ -35,7 +35,7 @@ type Proposer interface {
 	Commit(ctx context.Context, command any) (state.Reply, error)
 }
 
-// Config configures a Verifier. The methods that only verify need no Proposer.
+// Config configures a Verifier. Verifying national lists needs no Proposer.
 type Config struct {
 	Pin      trust.Digest // digest of the first national list
 	Now      func() trust.Time
