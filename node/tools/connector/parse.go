@@ -264,7 +264,6 @@ func (p *rowParser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 	case errors.Is(err, statement.ErrNoExpiry):
 	case err != nil:
 		r.HasBadExpires = isLicenceOrFile && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
-		r.HasBadFileExpires = r.HasBadExpires && namesFile(sourceRow)
 		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
 	case expires == statuslog.NoExpiry:
 		r.IsPermanent = true

@@ -36,7 +36,6 @@ func MergeRows(group []Row) Row {
 		merged.HasLinkedFile = merged.HasLinkedFile || group[i].HasLinkedFile
 		merged.HasEmptyName = merged.HasEmptyName && group[i].HasEmptyName
 		merged.HasBadExpires = merged.HasBadExpires || group[i].HasBadExpires
-		merged.HasBadFileExpires = merged.HasBadFileExpires || group[i].HasBadFileExpires
 		merged.IsStopped = merged.IsStopped || group[i].IsStopped
 		merged.IsPermanent = merged.IsPermanent || group[i].IsPermanent
 		if compareSubjects(group[i].EarlierRangeSubjects, merged.EarlierRangeSubjects) > 0 {

@@ -313,7 +313,6 @@ func setRowFlag(r *Row, flag string) {
 		r.Flaw = ProblemMalformed
 	case "bad-expires":
 		r.HasBadExpires = true
-		r.HasBadFileExpires = r.isFile()
 		r.Flaw = max(r.Flaw, ProblemBadTime)
 	case "bad-changed":
 		r.HasBadChanged = true
