@@ -47,6 +47,7 @@ func startPostgreSQL(ctx context.Context, primary *Database) (*Database, error) 
 		ctx, initdb, "-D", dataDir, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256",
 		"--pwfile", passwordFile,
 	)
+	initCmd.Env = append(os.Environ(), "TZ=UTC") // for log_timezone
 	if primary != nil {
 		baseBackup, err := findProgram("pg_basebackup", "postgresql", "/usr/lib/postgresql/*/bin")
 		if err != nil {

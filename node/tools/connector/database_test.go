@@ -390,7 +390,7 @@ func testBadQueries(o *office) {
 	o.database = source.DatabaseConfig{
 		Address: o.db.Address,
 		Query:   strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep,
-		Timeout: 200 * time.Millisecond,
+		Timeout: 2 * time.Second, // it includes the login
 	}
 	assertPassFails("a database that hangs", "has sent nothing")
 	if !o.fetchProfile().Overdue {

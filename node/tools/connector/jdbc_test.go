@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	ossignal "os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -87,6 +88,7 @@ func TestJDBC(t *testing.T) {
 				run("a poll finds a time with a zone", testZonedColumnInPolls)
 				run("an abandoned read leaves no session", testAbandonedRead)
 				run("a frozen reader is replaced", testFrozenReader)
+				run("a signal to the group ends the statement", func(o *office) { testSignalledGroup(o, program) })
 				run("the reader ends with a killed connector", func(o *office) { testOrphanedReader(o, program) })
 			}
 
@@ -354,6 +356,37 @@ func testAbandonedRead(o *office) {
 	o.waitFor("the reader waits for the lock", isReaderBlocked)
 	cancel()
 	o.waitFor("the server has ended the statement", func() bool { return !isReaderBlocked() })
+}
+
+// testSignalledGroup signals the program and its reader together, as a terminal and systemd do.
+func testSignalledGroup(o *office, program string) {
+	isSleeping := func() (isSleeping bool) {
+		const query = "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+		must(0, o.db.DB.QueryRow(query).Scan(&isSleeping))
+		return isSleeping
+	}
+
+	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
+		if ossignal.Ignored(signal) { // as under nohup; the program would inherit that
+			continue
+		}
+
+		cmd := exec.CommandContext(
+			o.Context(), program, "issuer", "sync", "--node", o.node.BaseURL(), "--state", o.cfg.StateDir,
+			"--jdbc", o.database.ClassPath,
+			o.writeQuery("SELECT id AS identifier, zt AS status FROM "+o.table+" WHERE pg_sleep(600) IS NULL"),
+		)
+		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		must(0, cmd.Start())
+		o.waitFor("the query runs", isSleeping)
+		must(0, syscall.Kill(-cmd.Process.Pid, signal))
+		if err := cmd.Wait(); err != nil {
+			o.Errorf("after %v, the connector ends with %v, want exit code 0", signal, err)
+		}
+
+		o.waitFor("the server has ended the statement", func() bool { return !isSleeping() })
+	}
 }
 
 // testOrphanedReader kills the program while its reader waits for the database.

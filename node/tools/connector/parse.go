@@ -69,7 +69,9 @@ func (p *rowParser) parse(
 		r.ExpiryChangedAt = rules.UnknownChangeTime
 	} else {
 		p.parseTimes(sourceRow, &r)
-		if !isKnownStatus && len(p.unmappedWords) <= maxUnmappedWords {
+
+		// A total or a signature below the table names no licence, and --map would not repair it.
+		if !isKnownStatus && !r.IsUnnamed() && len(p.unmappedWords) <= maxUnmappedWords {
 			p.unmappedWords[fields[source.ColumnStatus]] = true
 		}
 	}

@@ -21,7 +21,7 @@ var mysqlLoginErrors = []uint16{1044, 1045, 1049, 1130, 1698}
 
 // foreignProtocolPattern matches the drivers' errors for bytes that are not in their protocol. They have no type.
 var foreignProtocolPattern = regexp.MustCompile(
-	`unsupported protocol version|unknown message type|invalid body length|invalid message length`)
+	`unsupported protocol version|unknown (message|authentication) type|invalid (body|message) length`)
 
 // explainConnectError replaces a driver's connection error with its cause and remedy. It does not
 // wrap network errors, because a command would mistake them for errors in reaching a node.

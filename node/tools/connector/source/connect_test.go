@@ -46,6 +46,7 @@ func TestConnectErrorNamesTheCause(t *testing.T) {
 		"another protocol":            {"mysql", "\x01\x00\x00\x00\x03", "does not respond like a database"},
 		"openGauss with sha256":       {"postgres", postgresMessage("R", "\x00\x00\x00\x0a"+method+salt), "JDBC"},
 		"openGauss with md5":          {"postgres", postgresMessage("R", "\x00\x00\x00\x0b"+salt+"salt"), "JDBC"},
+		"MariaDB for PostgreSQL":      {"postgres", "R\x00\x00\x00\x0a5.5.5-10.11", "does not respond like a database"},
 		"too many connections": {
 			"postgres", postgresMessage("E", "SFATAL\x00C53300\x00Mtoo many clients\x00\x00"),
 			"refused the connection: too many clients",
@@ -71,5 +72,19 @@ func TestConnectErrorNamesTheCause(t *testing.T) {
 				t.Errorf("Read() = %v, which wraps a network error", err)
 			}
 		})
+	}
+}
+
+// PostgreSQL and web servers wait for the client, and MySQL's driver waits for the server.
+func TestSilentServerIsNotBlamedOnTheQuery(t *testing.T) {
+	listener := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
+	defer listener.Close()
+
+	db := trusttest.Must(source.NewDatabase(source.DatabaseConfig{
+		Address: "mysql://reader@" + listener.Addr().String() + "/licences",
+		Timeout: time.Millisecond,
+	}))
+	if _, err := db.Read(t.Context(), time.Time{}, nil); !strings.Contains(fmt.Sprint(err), "not completed the login") {
+		t.Errorf("Read() = %v, want an error about the login", err)
 	}
 }

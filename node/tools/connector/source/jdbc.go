@@ -96,7 +96,7 @@ func (d *jdbcDialer) dial(ctx context.Context) (connection, error) {
 		return nil, fmt.Errorf("starting java: %w", err)
 	}
 
-	if err := conn.sendAddress(ctx, d.address); err != nil {
+	if err := conn.logIn(ctx); err != nil {
 		conn.close()
 		return nil, err
 	}
@@ -164,20 +164,24 @@ func (d *jdbcDialer) startReader() (*jdbcConn, error) {
 	return &jdbcConn{dialer: d, process: process, input: input, output: output, stream: newJDBCStream(output)}, nil
 }
 
-// sendAddress waits until the reader runs, and gives it the address. The first query reports whether the
-// reader could connect.
-func (j *jdbcConn) sendAddress(ctx context.Context, address string) error {
+// logIn waits until the reader runs, gives it the address, and waits until it has connected.
+func (j *jdbcConn) logIn(ctx context.Context) error {
 	defer context.AfterFunc(ctx, j.interrupt)()
 
 	if err := j.stream.awaitReady(); err != nil {
 		return err
 	}
 
-	if err := writeJDBCRequest(j.input, address); err != nil {
+	if err := writeJDBCRequest(j.input, j.dialer.address); err != nil {
 		return errReaderEnded
 	}
 
-	return nil
+	err := j.stream.awaitLogin()
+	if err != nil && ctx.Err() == nil {
+		j.dialer.lastFailure.Store(&connectFailure{err: err, failedAt: time.Now()})
+	}
+
+	return err
 }
 
 func (j *jdbcConn) query(
@@ -193,10 +197,6 @@ func (j *jdbcConn) query(
 	err := j.stream.readResult(onHeader, onRow)
 	if wasInterrupted := !stopWatching(); wasInterrupted {
 		return ctx.Err() // the caller must not keep this connection
-	}
-
-	if j.stream.hasFailedToConnect {
-		j.dialer.lastFailure.Store(&connectFailure{err: err, failedAt: time.Now()})
 	}
 
 	return err

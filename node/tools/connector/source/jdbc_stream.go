@@ -39,17 +39,16 @@ type jdbcStream struct {
 	// mentionsReaderClass is set once a skipped line has named the class. That is how Java says, in any
 	// language, that it cannot load the class.
 	mentionsReaderClass bool
-	// hasFailedToConnect is set once the reader has reported a failure before its first statement.
-	hasFailedToConnect bool
 }
 
 // A jdbcMessage is one line of the reader's output. It has exactly one member.
 type jdbcMessage struct {
-	Ready   int          `json:"ready"` // the version of the protocol
-	Columns []jdbcColumn `json:"columns"`
-	Row     []string     `json:"row"`
-	End     *int         `json:"end"` // the number of rows
-	Error   *jdbcFailure `json:"error"`
+	Ready       int          `json:"ready"` // the version of the protocol
+	IsConnected bool         `json:"connected"`
+	Columns     []jdbcColumn `json:"columns"`
+	Row         []string     `json:"row"`
+	End         *int         `json:"end"` // the number of rows
+	Error       *jdbcFailure `json:"error"`
 }
 
 type jdbcColumn struct {
@@ -88,7 +87,6 @@ func (s *jdbcStream) next(message *jdbcMessage) error {
 		}
 
 		if message.Error != nil {
-			s.hasFailedToConnect = message.Error.Step != "query"
 			return message.Error.explain()
 		}
 
@@ -115,6 +113,20 @@ func (s *jdbcStream) awaitReady() error {
 		return err
 	case message.Ready != jdbcProtocolVersion:
 		return errors.New("hutong-client.jar does not match this program; use the file from the same release")
+	}
+
+	return nil
+}
+
+// awaitLogin reads the response to the address.
+func (s *jdbcStream) awaitLogin() error {
+	var message jdbcMessage
+	if err := s.next(&message); err != nil {
+		return err
+	}
+
+	if !message.IsConnected {
+		return errReaderGarbled
 	}
 
 	return nil
@@ -194,11 +206,11 @@ func (f *jdbcFailure) explain() error {
 	case f.Step == "zone":
 		return errors.New("java does not know the time zone; pass --zone with a name such as Asia/Shanghai, or an offset such as +08:00")
 	case f.Step == "times":
-		return errors.New("the JDBC driver would misread the query's times, because the session or the driver has another time zone than --zone; use a mysql:// address, or add sessionVariables=time_zone='+08:00' with the offset of --zone to the address and remove the driver's own zone options")
+		return errors.New("the JDBC driver would misread the query's times, because the session or the driver is in another time zone; use a mysql:// address, or add sessionVariables=time_zone='+08:00' to the address and remove the driver's own zone options. If you pass --zone, use its offset")
 	case f.Step == "driver":
 		return errors.New("no JDBC driver accepts the address; add the database's driver to --jdbc, and check the form of the address and that the driver supports this version of Java")
 	case f.Step == "connect":
-		return fmt.Errorf("the JDBC driver cannot connect to the database (%s); check the host, the port, the user and the password in the address, and that the server is running and offers TLS if the address requires it",
+		return fmt.Errorf("the JDBC driver cannot connect to the database (%s); check the host, the port, the user and the password in the address, and that the server is running and offers TLS with a trusted certificate for that host if the address requires it",
 			f.formatCodes())
 	}
 

@@ -134,21 +134,22 @@ type discardedInput struct{ io.Closer }
 func (discardedInput) Write(p []byte) (int, error) { return len(p), nil }
 
 func TestNoReaderStartsSoonAfterFailedConnection(t *testing.T) {
+	const refusal = `{"error":{"step":"connect"}}`
 	for _, test := range []struct {
-		name, failedStep string
-		pause            time.Duration
-		want             string
+		name, output string
+		pause        time.Duration
+		want         string
 	}{
-		{"the next poll", "connect", time.Second, "cannot connect to the database"},
-		{"a later poll", "connect", 3 * time.Second, "starting java"},
-		{"a session that was cut off", "query", 0, "starting java"},
+		{"the next poll", refusal, time.Second, "cannot connect to the database"},
+		{"a later poll", refusal, 3 * time.Second, "starting java"},
+		{"a session that was cut off", `{"connected":true}` + "\n" + `{"error":{"step":"query"}}`, 0, "starting java"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dialer := &jdbcDialer{java: filepath.Join(t.TempDir(), "missing")}
-			output := strings.NewReader(`{"error":{"step":"` + test.failedStep + `"}}`)
+			output := strings.NewReader(readyLine + test.output)
 			conn := &jdbcConn{dialer: dialer, input: discardedInput{}, stream: newJDBCStream(output)}
-			if err := conn.query(t.Context(), "", nil, nil); err == nil {
-				t.Fatalf("%s: query() = nil, want an error", test.name)
+			if conn.logIn(t.Context()) == nil && conn.query(t.Context(), "", nil, nil) == nil {
+				t.Fatalf("%s: logIn() and query() succeed, want an error", test.name)
 			}
 
 			time.Sleep(test.pause)

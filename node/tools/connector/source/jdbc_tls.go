@@ -67,7 +67,21 @@ func checkJDBCTransport(address string) (string, error) {
 		address += "&useSSL=true&requireSSL=true"
 	}
 
+	// So does version 2 of MariaDB's driver. Later versions translate its options to the same sslMode.
+	if match := mariaDBModePattern.FindStringSubmatch(address); match != nil && requiresTLS(address) {
+		address += mariaDBOptionsByMode[strings.ToLower(match[1])]
+	}
+
 	return address, nil
+}
+
+// mariaDBModePattern matches the last sslMode, which prevails.
+var mariaDBModePattern = regexp.MustCompile(`^(?i:jdbc:mariadb:).*[?&]sslMode=([^&]*)`)
+
+var mariaDBOptionsByMode = map[string]string{
+	"trust":       "&useSsl=true&trustServerCertificate=true",
+	"verify-ca":   "&useSsl=true&trustServerCertificate=false&disableSslHostnameVerification=true",
+	"verify-full": "&useSsl=true&trustServerCertificate=false&disableSslHostnameVerification=false",
 }
 
 func isLocalJDBCAddress(address string) bool {

@@ -72,8 +72,8 @@ func FuzzJDBCTransport(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, address string) {
-		if got, _ := checkJDBCTransport(address); !strings.HasPrefix(address, got) {
-			t.Errorf("checkJDBCTransport(%q) = %q, want a prefix of the address", address, got)
+		if got, _ := checkJDBCTransport(address); !strings.HasPrefix(address, got) && !requiresTLS(got) {
+			t.Errorf("checkJDBCTransport(%q) = %q, want its prefix, or an address that requires TLS", address, got)
 		}
 	})
 }

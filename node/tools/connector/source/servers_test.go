@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -181,6 +180,14 @@ func startMariaDB(t *testing.T, options ...string) *servers.Database {
 	})
 }
 
+func mariaDBClassPath(t *testing.T) string {
+	return tier.RequireTool(t, "/usr/share/java/mariadb-java-client.jar") + ":" + tier.JavaClient(t)
+}
+
+func mariaDBJDBCAddress(db *servers.Database) string {
+	return fmt.Sprintf("jdbc:mariadb://127.0.0.1:%d/hutong?user=hutong&password=%s", db.Port, servers.DatabasePassword)
+}
+
 func TestMySQLWithItsOwnCertificate(t *testing.T) {
 	t.Parallel()
 	dir := trusttest.Must(os.MkdirTemp("", "hutong-certificates-"))
@@ -207,6 +214,19 @@ func TestMySQLWithItsOwnCertificate(t *testing.T) {
 		assertOutcome(t, source.DatabaseConfig{Address: address, Query: oneRowQuery}, source.ColumnStatus, want)
 	}
 
+	// Version 2 of MariaDB's JDBC driver does not know sslMode.
+	for mode, want := range map[string]string{
+		"trust": "TLS_",
+		"verify-full&trustServerCertificate=true": "cannot connect to the database",
+	} {
+		assertOutcome(t, source.DatabaseConfig{
+			Address:   mariaDBJDBCAddress(db) + "&sslMode=" + mode,
+			ClassPath: mariaDBClassPath(t),
+			Query: "SELECT variable_value AS handle, 'valid' AS status FROM information_schema.session_status " +
+				"WHERE variable_name = 'Ssl_cipher'",
+		}, source.ColumnHandle, want)
+	}
+
 	// These are the ciphers of MySQL 5.7.
 	db = startMariaDB(t, append(tlsOptions, "--tls-version=TLSv1.2", "--ssl-cipher=DHE-RSA-AES128-GCM-SHA256")...)
 	address := db.Address + "?sslmode=verify-ca&sslrootcert=" + dir + "/ca.pem"
@@ -215,14 +235,14 @@ func TestMySQLWithItsOwnCertificate(t *testing.T) {
 
 func TestJDBCReadsMySQLTimesOrRefuses(t *testing.T) {
 	t.Parallel()
-	classPath := tier.RequireTool(t, "/usr/share/java/mariadb-java-client.jar") + ":" + tier.JavaClient(t)
+	classPath := mariaDBClassPath(t)
 	db := startMariaDB(t, "--default-time-zone=+00:00")
 	trusttest.Must(0, db.Exec(t.Context(), `CREATE TABLE licences (zoned TIMESTAMP NULL, plain DATETIME);
 		INSERT INTO licences VALUES ('2030-01-01 04:00:00', '2030-01-01 12:00:00')`))
 
 	const (
 		noon    = "2030-01-01 12:00:00"
-		refusal = "another time zone than --zone"
+		refusal = "in another time zone"
 	)
 	for _, c := range []struct{ options, column, want string }{
 		{"", "zoned", refusal},
@@ -231,11 +251,24 @@ func TestJDBCReadsMySQLTimesOrRefuses(t *testing.T) {
 		{"&useLegacyDatetimeCode=false&serverTimezone=UTC", "plain", refusal},
 	} {
 		cfg := source.DatabaseConfig{
-			Address: fmt.Sprintf("jdbc:mariadb://%s/hutong?user=hutong&password=%s%s",
-				net.JoinHostPort("127.0.0.1", fmt.Sprint(db.Port)), servers.DatabasePassword, c.options),
+			Address:   mariaDBJDBCAddress(db) + c.options,
 			ClassPath: classPath,
 			Query:     oneRowQuery + ", " + c.column + " AS effective FROM licences",
 		}
 		assertOutcome(t, cfg, source.ColumnEffective, c.want)
 	}
+}
+
+// In UTC, 08:00 in Beijing would look like midnight, which stands for the whole day.
+func TestJDBCWritesAnInstantInTheServersZone(t *testing.T) {
+	t.Parallel()
+	db := servers.StartForTest(t, servers.StartPostgreSQLWithJDBC)
+	trusttest.Must(0, db.Exec(t.Context(), "ALTER SYSTEM SET log_timezone = 'PRC'"))
+	db.Stop()
+	trusttest.Must(0, db.Start(t.Context()))
+	assertOutcome(t, source.DatabaseConfig{
+		Address:   db.Address,
+		ClassPath: db.JDBCDriver + ":" + tier.JavaClient(t),
+		Query:     oneRowQuery + ", timestamptz '2030-06-30 08:00+08' AS expires",
+	}, source.ColumnExpires, "2030-06-30 08:00:00+08")
 }

@@ -149,6 +149,7 @@ func TestWrongAddressesHideThePassword(t *testing.T) {
 		"local PostgreSQL without CA file": "postgres://u:SECRET@localhost/x?sslrootcert=/missing",
 		"local MySQL without CA file":      "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
 		"optional TLS":                     "mysql://u:SECRET@db/x?sslmode=prefer",
+		"a second question mark":           "postgres://u@db/x?sslrootcert=ca.pem?password=SECRET",
 		"unknown parameter":                "mysql://u:SECRET@db/x?allowAllFiles=true",
 		"remote MySQL without CA file":     "mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {

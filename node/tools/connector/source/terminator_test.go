@@ -10,6 +10,7 @@ func TestTrimTerminator(t *testing.T) {
 		"SELECT 1;\r\n":                         "SELECT 1",
 		"SELECT 1; -- 全部证照\n":                   "SELECT 1",
 		"SELECT 1;\n-- SELECT 2;\n/* a; */ ;\n": "SELECT 1",
+		"SELECT 1； -- c":                        "SELECT 1",
 		"SELECT 1; # note":                      "SELECT 1",
 		"-- a; b\nSELECT ';', \";\", `;`; -- c": "-- a; b\nSELECT ';', \";\", `;`",
 		"SELECT '; -- text'":                    "SELECT '; -- text'",

@@ -32,6 +32,7 @@ import java.util.concurrent.TimeoutException;
  *
  * <pre>
  * {"ready":2}                              the version of this protocol; sent before the address is read
+ * {"connected":true}                       the login has succeeded
  * {"columns":[{"name":"ZT","quotedName":"\"ZT\"","typeName":"VARCHAR","isTime":false}]}
  * {"row":["text"]}                         NULL is empty; a time has its offset, or else is local time in the zone
  * {"end":1}                                the number of rows; the transaction has been rolled back
@@ -92,6 +93,8 @@ final class JdbcReader {
     }
 
     private void serve(String zone) throws IOException, SQLException, InterruptedException {
+        // Ctrl-C and systemd send their signal to this process too.
+        Runtime.getRuntime().addShutdownHook(new Thread(this::cancelStatement, "shutdown"));
         new Thread(this::readRequests, "requests").start();
         sendLine("\n{\"ready\":" + PROTOCOL_VERSION + "}"); // the JVM may have left a line unfinished
         out.flush();
@@ -105,6 +108,8 @@ final class JdbcReader {
 
         step = "connect";
         Connection connection = connect(address);
+        sendLine("{\"connected\":true}");
+        out.flush();
 
         step = "query";
         JdbcTimes times = new JdbcTimes(connection);
@@ -183,7 +188,7 @@ final class JdbcReader {
                     throw new SQLException();
                 }
 
-                return sendRows(rows, sendColumns(rows.getMetaData(), quote));
+                return sendRows(rows, times, sendColumns(rows.getMetaData(), quote));
             }
         } finally {
             runningStatement = null;
@@ -207,14 +212,14 @@ final class JdbcReader {
         return kinds;
     }
 
-    private long sendRows(ResultSet rows, JdbcTimes.Kind[] kinds) throws IOException, SQLException {
+    private long sendRows(ResultSet rows, JdbcTimes times, JdbcTimes.Kind[] kinds) throws IOException, SQLException {
         StringBuilder line = new StringBuilder();
         long rowCount = 0;
         while (rows.next()) {
             line.setLength(0);
             line.append("{\"row\":[");
             for (int i = 0; i < kinds.length; i++) {
-                appendString(line.append(i == 0 ? "" : ","), JdbcTimes.readText(rows, i + 1, kinds[i]));
+                appendString(line.append(i == 0 ? "" : ","), times.readText(rows, i + 1, kinds[i]));
             }
 
             sendLine(line.append("]}"));

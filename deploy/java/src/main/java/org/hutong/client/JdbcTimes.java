@@ -7,8 +7,9 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.sql.Timestamp;
 import java.sql.Types;
+import java.time.DateTimeException;
 import java.time.OffsetDateTime;
-import java.time.ZoneOffset;
+import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeFormatterBuilder;
 import java.util.TimeZone;
@@ -19,7 +20,7 @@ final class JdbcTimes {
     enum Kind {
         TEXT,
         LOCAL_TIME,
-        /** A time that the database shows in the session's zone, because it has stored no offset. */
+        /** PostgreSQL's timestamptz, which stores no offset. */
         INSTANT,
         TIME_WITH_OFFSET
     }
@@ -52,8 +53,12 @@ final class JdbcTimes {
     /** The driver converts from a zone of its own choice, even the types that have no zone. */
     private final boolean shiftsLocalTimes;
 
+    /** The zone in which the server's other clients see an INSTANT, and so may have written a day as its midnight. */
+    private final ZoneId serverZone;
+
     /** Tests a driver of the MySQL family. Its protocol sends no zone with a time, so the driver has to guess. */
     JdbcTimes(Connection connection) throws SQLException {
+        serverZone = findServerZone(connection);
         if (!"`".equals(connection.getMetaData().getIdentifierQuoteString())) {
             hasOtherSessionZone = false;
             shiftsLocalTimes = false;
@@ -67,6 +72,26 @@ final class JdbcTimes {
             row.next();
             hasOtherSessionZone = row.getInt(1) * 1000 != TimeZone.getDefault().getOffset(System.currentTimeMillis());
             shiftsLocalTimes = row.getTimestamp(2).getTime() != Timestamp.valueOf(SAMPLE_TIME).getTime();
+        }
+    }
+
+    /**
+     * PostgreSQL's driver replaces the session's zone by Java's, and only a superuser can read the server's own. But
+     * initdb gives the log the same zone.
+     */
+    private static ZoneId findServerZone(Connection connection) throws SQLException {
+        if (!connection.getMetaData().getDatabaseProductName().matches("(?i).*(postgres|kingbase|gauss).*")) {
+            return ZoneId.systemDefault();
+        }
+
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT current_setting('log_timezone')")) {
+            row.next();
+            return ZoneId.of(row.getString(1));
+        } catch (SQLException | DateTimeException e) {
+            return ZoneId.systemDefault();
+        } finally {
+            connection.rollback();
         }
     }
 
@@ -89,12 +114,11 @@ final class JdbcTimes {
     static Kind kindOf(ResultSetMetaData columns, int column) throws SQLException {
         switch (columns.getColumnType(column)) {
             case Types.DATE:
+            case ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE: // the session has Java's zone
                 return Kind.LOCAL_TIME;
             case Types.TIMESTAMP: // PostgreSQL's driver gives both its types this number
                 boolean hasZone = "timestamptz".equalsIgnoreCase(columns.getColumnTypeName(column));
                 return hasZone ? Kind.INSTANT : Kind.LOCAL_TIME;
-            case ORACLE_TIMESTAMP_WITH_LOCAL_TIME_ZONE:
-                return Kind.INSTANT;
             case Types.TIMESTAMP_WITH_TIMEZONE:
             case ORACLE_TIMESTAMP_WITH_TIME_ZONE:
                 return Kind.TIME_WITH_OFFSET;
@@ -104,10 +128,10 @@ final class JdbcTimes {
     }
 
     /**
-     * Returns a value as text, or null. The driver's own text of a time may be 30-JUN-26. An instant is written in UTC,
-     * because the connector takes midnight for a whole day, both as written and in --zone.
+     * Returns a value as text, or null. The driver's own text of a time may be 30-JUN-26. The offset matters, because the
+     * connector takes midnight for a whole day, both as written and in --zone.
      */
-    static String readText(ResultSet rows, int column, Kind kind) throws SQLException {
+    String readText(ResultSet rows, int column, Kind kind) throws SQLException {
         if (kind == Kind.TEXT) {
             return rows.getString(column);
         }
@@ -128,15 +152,15 @@ final class JdbcTimes {
             return plain.toString();
         }
 
-        ZoneOffset offset = kind == Kind.INSTANT ? ZoneOffset.UTC : readOffset(rows, column);
-        return OFFSET_FORMAT.format(plain.toInstant().atOffset(offset));
+        ZoneId zone = kind == Kind.INSTANT ? serverZone : readOffset(rows, column);
+        return OFFSET_FORMAT.format(plain.toInstant().atZone(zone));
     }
 
-    private static ZoneOffset readOffset(ResultSet rows, int column) {
+    private static ZoneId readOffset(ResultSet rows, int column) {
         try {
             return rows.getObject(column, OffsetDateTime.class).getOffset();
         } catch (SQLException | AbstractMethodError e) {
-            return ZoneOffset.UTC; // the driver is older than JDBC 4.2, but its instant is right
+            return ZoneId.systemDefault(); // the driver is older than JDBC 4.2, but its instant is right
         }
     }
 }
