@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/base/userfile"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -83,6 +84,10 @@ func ReadToken(tokenFile string) (string, error) {
 
 	if tokenFile != "" {
 		data, err := keyfile.LoadSecret(tokenFile, KeyServerProtector())
+		if userfile.StartsWithBrace(data) {
+			return "", fmt.Errorf("%s looks like a profile, not a token; select it with `hutong use`", tokenFile)
+		}
+
 		if text := strings.TrimSpace(string(data)); err != nil || text != "" {
 			return text, err
 		}

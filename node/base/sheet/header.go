@@ -120,7 +120,10 @@ func (r *Reader) readHeader(columns []Column) error {
 	}
 
 	titles, header := records[:len(records)-1], records[len(records)-1]
-	if header.Err != nil {
+
+	// A file of another kind, such as JSON, lacks the columns, and removing its quotation marks would not help.
+	isHeader := slices.ContainsFunc(header.Cells, func(cell string) bool { return hasColumnNamed(columns, cell) })
+	if header.Err != nil && (isHeader || !errors.Is(header.Err, errQuote)) {
 		return fmt.Errorf("reading the column names: %w", header.Err)
 	}
 
@@ -146,28 +149,20 @@ func (r *Reader) readHeader(columns []Column) error {
 	return nil
 }
 
-// codePattern matches an identifier, a handle, a digest, or the code of an authority, a type or a seal.
-var codePattern = regexp.MustCompile(`^'?(verbatim:.+|[0-9A-Za-z.]{14,})$`)
+// codePattern matches an identifier, a handle or a digest anywhere in a cell, or a cell that is the code of an
+// authority, a type or a seal. A title may quote the office's own code.
+var codePattern = regexp.MustCompile(
+	`verbatim:|\.[0-9A-Za-z]{18}\.|[0-9A-Fa-f]{32}|^'?[0-9A-Za-z]{2}\d{6}[0-9A-Za-z]{6,}$`)
 
-// looksLikeData reports whether a row has a code, or else fills the required columns and at least two cells.
-// A title has neither, and the line with the office and the date has colons.
+// looksLikeData reports whether a row has a code, or else fills the required columns and at least two cells. A title
+// has neither, and the line with the office and the date starts with a label.
 func looksLikeData(cells, header []string, columns []Column) bool {
-	filledCount := 0
-	hasLabel := false
-	for _, cell := range cells {
-		cell = Fold(cell)
-		if codePattern.MatchString(cell) && strings.ContainsAny(cell, "0123456789:") {
-			return true
-		}
-
-		if cell != "" {
-			filledCount++
-		}
-
-		hasLabel = hasLabel || labelPattern.MatchString(cell)
+	if slices.ContainsFunc(cells, func(cell string) bool { return codePattern.MatchString(Compact(cell)) }) {
+		return true
 	}
 
-	if filledCount < 2 || hasLabel {
+	filledCells := slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return cell == "" })
+	if len(filledCells) < 2 || labelPattern.MatchString(Fold(filledCells[0])) {
 		return false
 	}
 

@@ -119,7 +119,8 @@ func checkHeader(reader *sheet.Reader, columns []sheet.Column) (ignoredColumns [
 		case sheet.IsIgnorable(heading):
 			ignoredColumns = append(ignoredColumns, heading)
 		default:
-			return nil, fmt.Errorf("column %d has an unknown name; valid names: %s", i+1, strings.Join(names, " "))
+			return nil, fmt.Errorf("column %d has an unknown name, %.64q; delete the column, or rename it to one of: %s",
+				i+1, heading, strings.Join(names, " "))
 		}
 	}
 

@@ -70,3 +70,15 @@ func FuzzReadTypes(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyAStandardTypeCodeIsCapitalised(t *testing.T) {
+	for code, want := range map[string]string{
+		"11100000000013338w011": "11100000000013338W011",
+		"residence-permit":      "residence-permit",
+	} {
+		got, err := coordinator.ReadCredentialTypes([]byte("code,name,defined-by\n"+code+",示例证,示例部"), nil)
+		if err != nil || got[0].Code != want {
+			t.Errorf("ReadCredentialTypes(%s) = %v, %v, want the code %s", code, got, err, want)
+		}
+	}
+}

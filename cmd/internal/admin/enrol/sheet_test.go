@@ -188,7 +188,7 @@ func TestCorruptCellsAreReportedByRow(t *testing.T) {
 		"PK\x03\x04…":      "Save As",
 		"\xd0\xcf\x11\xe0": "Save As",
 		"\x81":             "GB 18030",
-		"":                 "reading the column names",
+		"":                 "the spreadsheet is empty",
 		"consent,name\n":   "once: authority",
 		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
 	} {
