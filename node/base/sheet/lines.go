@@ -58,10 +58,11 @@ func NewLineReader(content io.ReaderAt) (*LineReader, error) {
 	}
 
 	startText := charset.DecodeBOM(start)
+	isConverted := !bytes.HasSuffix(start, startText) // UTF-8 only loses its mark
 	r := &LineReader{
 		content:       content,
 		hasBOM:        charset.HasBOM(start),
-		isUTF16:       !bytes.HasSuffix(start, startText), // more than a mark has changed
+		isUTF16:       isConverted,
 		hasCRLineEnds: bytes.Count(startText, []byte("\r")) > 1 && !bytes.Contains(startText, []byte("\n")),
 	}
 	if err := r.detectEncoding(); err != nil {

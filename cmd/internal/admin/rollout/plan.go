@@ -71,7 +71,8 @@ func planPublication(p *province.Province, opts Options, c cluster) (*plan, erro
 	hasOtherWork := (result.settings != nil && result.settings.hasWork) ||
 		c.needsDelivery(p, result.signedList) || c.needsNewBundles(p)
 	isRenewalDue := result.signedList != nil && province.IsDueForRenewal(result.signedList, now())
-	result.renewsList = !hasOtherWork || opts.Renew || opts.KeyFile != "" || isRenewalDue
+	isRenewalRequested := opts.Renew || opts.KeyFile != ""
+	result.renewsList = !hasOtherWork || isRenewalRequested || isRenewalDue
 	return result, nil
 }
 
@@ -158,11 +159,13 @@ func planSettings(p *province.Province, opts Options, c cluster) *settingsPlan {
 	preview.Overwrites = result.overwrittenNumber > 0
 
 	// If the nodes have diverged from last, the changes do not describe the difference from what was in force.
-	if preview.MayUndoRemovals = preview.Overwrites || !preview.RestoredAt.IsZero(); preview.MayUndoRemovals {
+	preview.MayUndoRemovals = preview.Overwrites || !preview.RestoredAt.IsZero()
+	if preview.MayUndoRemovals {
 		preview.Access = result.draft.Access
 	}
 
-	if len(preview.Changes) > 0 || opts.SettingsOnly || preview.MayUndoRemovals || !p.IsSignedByCurrentKey(last) {
+	mayChangeNodes := len(preview.Changes) > 0 || preview.MayUndoRemovals
+	if mayChangeNodes || opts.SettingsOnly || !p.IsSignedByCurrentKey(last) {
 		preview.Warnings = province.SettingsWarnings(last, result.draft, p.NationalList)
 		preview.HasOperator = slices.ContainsFunc(result.draft.Access, access.Principal.IsOperator)
 		result.preview = preview

@@ -35,13 +35,7 @@ In a province's key directory, it also names the nodes that do not run their new
 	nodeclient.AddNodeFlag(c.Flags(), new(string),
 		"address of a node; may be repeated (default: the address in the configuration)")
 	return cli.SetAction(c, func([]string) error {
-		configFile, keyDir := resolveConfigFile(), "."
-		if dir := c.Flag("dir").Value.String(); dir != "" && province.IsKeyDir(dir) {
-			configFile, keyDir = "", dir // its profile names the nodes
-		} else if configFile == "" && !c.Flags().Changed("node") && os.Getenv(cli.NodeVariable) == "" {
-			configFile, _ = cli.FindConfigFile("") // if there is no configuration, the profile is used
-		}
-
+		configFile, keyDir := findDoctorFiles(c, resolveConfigFile())
 		targets, err := doctorTargets(c, configFile)
 		if err != nil {
 			return err
@@ -108,6 +102,22 @@ func printFindings(w i18n.Printer, report *doctor.Report) {
 	}
 
 	w.Printf("\nproblems: %d, warnings: %d\n", report.Count(tasks.LevelProblem), report.Count(tasks.LevelWarning))
+}
+
+// findDoctorFiles returns the configuration to examine, and the directory that may be a key directory. Without a
+// configuration, the flags, the environment or the profile name the nodes.
+func findDoctorFiles(c *cobra.Command, specifiedFile string) (configFile, keyDir string) {
+	if dir := c.Flag("dir").Value.String(); dir != "" && province.IsKeyDir(dir) {
+		return "", dir
+	}
+
+	namesNodes := c.Flags().Changed("node") || os.Getenv(cli.NodeVariable) != ""
+	if specifiedFile != "" || namesNodes {
+		return specifiedFile, "."
+	}
+
+	configFile, _ = cli.FindConfigFile("") // there may be none
+	return configFile, "."
 }
 
 func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {
