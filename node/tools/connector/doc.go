@@ -4,21 +4,23 @@
 //
 // The connector is a reconciler. In its state directory it keeps a copy of the authority's events
 // and a copy of the table, so its memory does not grow with the table. Each pass updates both
-// copies, in that order, and sends the difference. Each batch of events states its sequence number,
-// and the log refuses any number but the next. A batch that was computed from an outdated log is
-// thus rejected, and neither a crash nor a second connector loses or duplicates an event.
+// copies, in that order, and sends the difference. A row travels through these packages, and each
+// imports only earlier ones:
 //
-// A pass reads the table (table.go), decides about each changed row (package rules), holds what is
-// unusual (masschange.go), and sends the rest (send.go). A large number of listings goes last
-// (listings.go). An unusually large change waits until a person confirms it,
-// and a hold mark keeps each of its licences from passing meanwhile. A source that
-// returns only some of its rows is an error.
+//	source    reads it from a database or an export
+//	snapshot  gives it to its authority
+//	parse     turns it into the rows of licences and files
+//	compare   stores those that say something new as pending
+//	limit     holds an unusually large change for a person
+//	report    tells that person, and reads the answer
+//	send      sends the events of the other rows, and the listings last
 //
-// One table may hold the licences of many authorities; it is then called a store. A Connector has what
-// belongs to the table, and each authority has a tenant. A single authority is a store's only tenant,
-// and gets every row. Polls (poll.go) and comparisons (comparison.go) each run one statement, whose rows
-// a router divides among the tenants (router.go). Apart from the table's own daily limit
-// (tablebudget.go), no tenant's trouble affects another.
+// Package rules says what a row means for the log, state stores it, and remote talks to the node. Package
+// authority takes these steps in order for one authority, and workers keeps authorities out of each other's way.
+//
+// This package says when to read, and for whom. A poll (poll.go) reads the rows that have changed, and a
+// comparison (comparison.go) the whole table. One table may hold the licences of many authorities; it is then called
+// a store. What differs between the two kinds of table is in store.go and single.go.
 //
 // While it can read a complete table, the connector sends issuer heartbeats, which state that the
 // log is complete up to a time. Otherwise, or if it stops, the heartbeat becomes overdue, and

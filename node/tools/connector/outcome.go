@@ -1,15 +1,22 @@
 package connector
 
 import (
-	"errors"
-	"fmt"
-	"time"
-
-	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/node/tools/connector/authority"
+	"github.com/hutong-project/hutong/node/tools/connector/limit"
+	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 )
 
-// A PassOutcome is the state after a pass. For a store, Rows counts the whole table, the other numbers and
-// Reasons cover all authorities, and the holds are in Store.
+// A Hold is something that waits for a person's confirmation; see ConfirmHold.
+type Hold = limit.Hold
+
+// ChangeCounts holds the number of licences in a change, by kind of change.
+type ChangeCounts = limit.ChangeCounts
+
+// A StrayCount counts rows of a store that belong to no connected authority.
+type StrayCount = snapshot.StrayCount
+
+// A PassOutcome is the state after a pass. For a store, Rows counts the whole table, the other numbers
+// cover all authorities, and the holds are in Store.
 type PassOutcome struct {
 	Rows     int   `json:"rows"`          // rows in the source at the last comparison
 	Sent     int   `json:"sent"`          // events that this Connector has appended since it was opened
@@ -77,128 +84,26 @@ type AuthorityOutcome struct {
 	Undated  int   `json:"undated,omitzero"`
 }
 
-// tableCounts holds what the last comparison of a store has counted.
-type tableCounts struct {
-	rows   int
-	strays []StrayCount
+// newPassOutcome returns the outcome of a table with one authority.
+func newPassOutcome(status *authority.Status) PassOutcome {
+	outcome := PassOutcome{Rows: status.Counts.Rows, Hold: status.Hold}
+	outcome.add(status)
+	return outcome
 }
 
-// A tenantStatus is what others may know about a tenant without its lock. It is immutable.
-type tenantStatus struct {
-	outcome       PassOutcome
-	authority     *authorityInfo // may be nil
-	err           error          // see tenant.failure
-	comparisonErr error
-	acceptedRows  int // see syncState.Rows
-	hasSent       bool
-	expiresAt     time.Time // when its last heartbeat becomes overdue; zero if no heartbeat is expected
-
-	canPoll            bool
-	hasListingsToSend  bool
-	lastListingTurn    time.Time
-	isStandbyBehind    bool
-	needsReconcile     bool
-	needsOneComparison bool // the tenant is in order, except that it has missed or lost a comparison
-	awaitsRepair       bool // the tenant needs a comparison after somebody has repaired something
-}
-
-func (s *tenantStatus) hasLostRace() bool { return errors.Is(s.err, errLogChanged) }
-
-// failure returns why the tenant has not sent all that it should, or nil.
-func (t *tenant) failure() error {
-	switch {
-	case t.err != nil:
-		return t.err
-	case t.backlog.err != nil:
-		return t.backlog.err
-	case t.hasSent && t.authority != nil && !t.canVouch():
-		return t.authority.checkHeartbeatInterval()
-	}
-
-	return nil
-}
-
-// publishStatus must be called under the tenant's lock.
-func (t *tenant) publishStatus() {
-	status := &tenantStatus{
-		outcome:        t.outcome,
-		authority:      t.authority,
-		err:            t.failure(),
-		comparisonErr:  t.comparisonErr,
-		acceptedRows:   t.store.Rows,
-		hasSent:        t.hasSent,
-		canPoll:        t.canPoll(),
-		needsReconcile: t.needsReconcile,
-
-		hasListingsToSend: t.hasListingsToSend(),
-		lastListingTurn:   t.backlog.lastTurnAt,
-	}
-	status.outcome.IsListing = t.backlog.hasRows
-	status.outcome.Sent = t.totalSent
-	status.outcome.Statuses = t.sentByStatus
-	if t.lastComparison != nil {
-		status.outcome.Rows = t.lastComparison.rowCount
-		status.outcome.Undated = t.lastComparison.undatedCount
-		interval := t.lastComparison.authority.heartbeatInterval()
-		standby := t.lastComparison.Standby
-		isOld := time.Since(t.lastComparison.AsOf) > interval || standby == source.StandbyOfUnknownAge
-		status.outcome.Stale = interval != 0 && !t.cfg.DryRun && isOld
-		status.isStandbyBehind = standby == source.StandbyBehind || standby == source.StandbyOfUnknownAge
-	}
-
-	expectsHeartbeat := t.hasSent && !t.cfg.DryRun && !t.outcome.Hold.stopsHeartbeat()
-	if interval := t.authority.heartbeatInterval(); expectsHeartbeat && interval != 0 {
-		status.expiresAt = t.lastHeartbeatAt.Add(interval)
-	}
-
-	isFailing := t.err != nil || t.comparisonErr != nil
-	isMissingComparison := t.awaitsComparison || t.lastComparison == nil
-	status.needsOneComparison = t.requestsComparison || (isMissingComparison && !isFailing)
-	status.awaitsRepair = isFailing || t.outcome.Hold.mayEndWithRepair()
-	t.status.Store(status)
-}
-
-// currentOutcome returns the state that the tenants have published.
-func (c *Connector) currentOutcome() PassOutcome {
-	m := c.members.Load()
-	if !c.isStore() {
-		return m.tenants[0].status.Load().outcome
-	}
-
-	counts := c.tableCounts.Load()
-	store := &StoreOutcome{Authorities: make([]AuthorityOutcome, 0, len(m.tenants)), Strays: counts.strays}
-	total := PassOutcome{Rows: counts.rows, Store: store}
-	for _, t := range m.tenants {
-		status := t.status.Load()
-		total.add(&status.outcome)
-		store.add(t.describe(status))
-	}
-
-	for _, p := range m.unusableProfiles {
-		store.add(AuthorityOutcome{Name: p.Name, State: StateFailing, Error: p.Err.Error()})
-	}
-
-	for _, stray := range counts.strays {
-		store.StrayRows += stray.Rows
-		store.ValidStrays += stray.Valid
-	}
-
-	return total
-}
-
-// add adds the outcome of one authority to that of its store.
-func (o *PassOutcome) add(other *PassOutcome) {
-	o.Sent += other.Sent
-	o.Reported += other.Reported
-	o.Undated += other.Undated
-	o.Stale = o.Stale || other.Stale
-	o.IsListing = o.IsListing || other.IsListing
-	for status, count := range other.Statuses {
+// add adds the numbers of one authority, except for its rows.
+func (o *PassOutcome) add(status *authority.Status) {
+	o.Sent += status.Sent
+	o.Reported += status.Reported
+	o.Undated += status.Counts.Undated
+	o.Stale = o.Stale || status.IsStale
+	o.IsListing = o.IsListing || status.IsListing
+	for name, count := range status.SentByStatus {
 		if o.Statuses == nil {
 			o.Statuses = map[string]int{}
 		}
 
-		o.Statuses[status] += count
+		o.Statuses[name] += count
 	}
 }
 
@@ -216,80 +121,28 @@ func (s *StoreOutcome) add(a AuthorityOutcome) {
 	}
 }
 
-// describe returns the state of a store's tenant. It needs no lock.
-func (t *tenant) describe(status *tenantStatus) AuthorityOutcome {
+func newAuthorityOutcome(code string, rowCount int, status *authority.Status) AuthorityOutcome {
 	a := AuthorityOutcome{
-		Authority: t.code,
-		Rows:      int(t.routedRows.Load()),
-		Sent:      status.outcome.Sent,
-		Reported:  status.outcome.Reported,
-		Hold:      status.outcome.Hold,
-		Undated:   status.outcome.Undated,
-	}
-	if status.authority != nil {
-		a.Name = status.authority.Name
+		Authority: code,
+		Name:      status.Name,
+		Rows:      rowCount,
+		Sent:      status.Sent,
+		Reported:  status.Reported,
+		Hold:      status.Hold,
+		Undated:   status.Counts.Undated,
 	}
 
-	switch err := status.failure(); {
+	switch err := status.Failure(); {
 	case err != nil:
 		a.State = StateFailing
 		a.Error = err.Error()
 	case a.Hold != nil:
 		a.State = StateWaiting
-	case !status.hasSent, status.outcome.IsListing:
+	case !status.HasSent, status.IsListing:
 		a.State = StateLoading
 	default:
 		a.State = StateUpToDate
 	}
 
 	return a
-}
-
-var errStaleRows = errors.New("the rows are older than the heartbeat interval; export the table again, or ask the operator for a longer interval")
-
-var errStandbyBehind = errors.New("the rows are older than the heartbeat interval, because the database is a standby that has stopped following its primary; repair its replication, or read the primary")
-
-var errHeartbeatOverdue = errors.New("the heartbeat is overdue, because no recent comparison has finished; if that lasts, check the speed of the database, the files and the link to the nodes")
-
-// failure returns why the tenant cannot keep its licences valid, apart from a hold, or nil.
-func (s *tenantStatus) failure() error {
-	switch {
-	case s.err != nil:
-		return s.err
-	case s.comparisonErr != nil:
-		return s.comparisonErr
-	case s.outcome.Stale && s.isStandbyBehind:
-		return errStandbyBehind
-	case s.outcome.Stale && !s.canPoll:
-		return errStaleRows
-	case !s.expiresAt.IsZero() && time.Now().After(s.expiresAt): // a tenant that is stuck publishes nothing
-		return errHeartbeatOverdue
-	case s.authority != nil:
-		return s.authority.checkHeartbeatInterval()
-	}
-
-	return nil
-}
-
-// commonFailure returns an error if the last attempt of every authority has failed. It returns that of the
-// first authority.
-func (c *Connector) commonFailure() error {
-	m := c.members.Load()
-	if len(m.tenants) == 0 && len(m.unusableProfiles) > 0 {
-		return fmt.Errorf("%s: %w", m.unusableProfiles[0].Name, m.unusableProfiles[0].Err)
-	}
-
-	var firstErr error
-	for _, t := range m.tenants {
-		err := t.status.Load().err
-		if err == nil {
-			return nil
-		}
-
-		if firstErr == nil {
-			firstErr = err
-		}
-	}
-
-	return firstErr
 }

@@ -46,6 +46,36 @@ func nodeRank(dir string) int {
 	return slices.Index(nodeOrder, group)
 }
 
+const connectorDir = "node/tools/connector"
+
+// connectorOrder lists the packages of the connector in the order in which a row meets them, after those that they
+// share. "" stands for the connector itself. A package imports only those before it, even in tests.
+var connectorOrder = []string{
+	"rules", "spill", "state", "remote", "workers",
+	"source", "snapshot", "parse", "compare", "limit", "report", "send",
+	"authority", "", "samples",
+}
+
+// connectorRank returns the position of a package in connectorOrder, or -1. It reports false for a package outside
+// the connector.
+func connectorRank(dir string) (rank int, isConnector bool) {
+	name, isConnector := strings.CutPrefix(dir+"/", connectorDir+"/")
+	return slices.Index(connectorOrder, strings.TrimSuffix(name, "/")), isConnector
+}
+
+// checkConnectorImport reports an import from the file at path of a later package of the connector.
+func checkConnectorImport(t *testing.T, path, dir, importedDir string) {
+	rank, isConnector := connectorRank(dir)
+	importedRank, importsConnector := connectorRank(importedDir)
+	switch {
+	case !isConnector:
+	case rank < 0:
+		t.Errorf("%s: its directory is not in connectorOrder; see docs/architecture.md", path)
+	case importsConnector && importedRank > rank:
+		t.Errorf("%s imports %s, which comes after it; see docs/architecture.md", path, importedDir)
+	}
+}
+
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
 	"github.com/emmansun/gmsm": {
@@ -62,7 +92,7 @@ var importers = map[string][]string{
 		"consensus",
 		"node/records",
 		"node/tools/licencestore",
-		"node/tools/connector",
+		"node/tools/connector/state",
 		"node/testbed/nodetest",
 		"node/testbed/model",
 		"cmd/hutong", // its tests open the frozen mirrors on faulty disks
@@ -173,7 +203,7 @@ func checkImports(t *testing.T, path string) error {
 		}
 
 		isPure := strings.HasPrefix(name, module+"/trust") || slices.Contains(purePackages, name)
-		if dir == "node/tools/connector/rules" && !isPure && !strings.HasSuffix(path, "_test.go") {
+		if dir == connectorDir+"/rules" && !isPure && !strings.HasSuffix(path, "_test.go") {
 			t.Errorf("%s imports %s: the connector's rules use no storage, network or clock", path, name)
 		}
 
@@ -181,6 +211,8 @@ func checkImports(t *testing.T, path string) error {
 			if dir == "node/testbed/model" && !strings.HasSuffix(path, "_test.go") {
 				t.Errorf("%s imports %s: the reference model shares no code with the product", path, name)
 			}
+
+			checkConnectorImport(t, path, dir, rest)
 
 			target, _, _ := strings.Cut(rest, "/")
 			if !slices.Contains(allowed, target) {

@@ -1,0 +1,66 @@
+package authority
+
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/node/tools/connector/remote"
+)
+
+// FailureMessage is logged with an error that keeps statuses from reaching the log.
+const FailureMessage = "cannot keep the status log up to date"
+
+// MaxLostRaces is how often in a row an authority may lose a race with another of its writers before it fails.
+const MaxLostRaces = 100
+
+// attempts holds the results of the attempts to bring the log up to date.
+type attempts struct {
+	err           error // why the last one has failed, or nil
+	hasSent       bool  // one has succeeded since the start
+	hasDroppedOut bool  // the last one has failed in a way that a retry is unlikely to fix
+	lostRaces     int   // the number of those at the end that have met remote.ErrLogChanged
+}
+
+// finishAttempt records the result of an attempt.
+//
+// After a lost race, or a failure of the node or the source, the next poll tries again, so that a short outage
+// delays no revocation for long. After any other failure, the authority drops out until the next comparison.
+func (a *Authority) finishAttempt(err error) {
+	hasLostRace := errors.Is(err, remote.ErrLogChanged)
+	a.agenda.awaitsRows = false
+	a.agenda.isDue = hasLostRace || remote.IsTransient(err)
+	a.attempts.hasDroppedOut = err != nil && !a.agenda.isDue
+
+	if hasLostRace {
+		a.attempts.lostRaces++
+		if a.attempts.lostRaces >= MaxLostRaces {
+			a.attempts.err = err
+		}
+
+		return
+	}
+
+	if errors.Is(err, remote.ErrApprovalRequired) {
+		a.session.PreferNextToken() // this one may be a person's
+	}
+
+	a.logChangeOfFailure(err)
+	a.attempts.err = err
+	a.attempts.hasSent = a.attempts.hasSent || err == nil
+	a.attempts.lostRaces = 0
+}
+
+// logChangeOfFailure logs that the authority has started or stopped failing, unless that concerns all authorities.
+func (a *Authority) logChangeOfFailure(err error) {
+	prevErr := a.attempts.err
+	hadFailed := prevErr != nil && !remote.IsTransient(prevErr) && !errors.Is(prevErr, remote.ErrLogChanged)
+	switch {
+	case a.attempts.hasDroppedOut && (!hadFailed || prevErr.Error() != err.Error()):
+		a.logFailure(err)
+	case hadFailed && err == nil:
+		a.shared.FailureLog.Info("the authority no longer fails", "authority", a.code)
+	}
+}
+
+func (a *Authority) logFailure(err error) {
+	a.shared.FailureLog.Error(FailureMessage, "authority", a.code, "error", err)
+}

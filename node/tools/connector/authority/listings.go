@@ -1,0 +1,113 @@
+package authority
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/remote"
+)
+
+// A Turn is a time in which an authority sends listings from its backlog. Turns fill the pauses between polls.
+type Turn struct {
+	Deadline time.Time
+	// MayGiveUp is set if a later turn follows in any case. A node that is busy or unreachable then only
+	// ends this one.
+	MayGiveUp bool
+	OnBatch   func(listingCount int)
+}
+
+// listingTurns is what an authority remembers of its turns.
+type listingTurns struct {
+	lastAt        time.Time
+	minSnapshotID uint64 // the first that began after the last turn
+	lostRaces     int    // the batches in a row whose numbers another writer has taken
+	err           error  // why no listings are sent until the next comparison, or nil
+}
+
+// TakeTurn sends listings until the deadline, and at least one batch. It does nothing if the authority is busy,
+// or if listings would delay something else.
+func (a *Authority) TakeTurn(ctx context.Context, turn *Turn) {
+	a.offer(func() {
+		if !a.mayTakeTurn() {
+			return
+		}
+
+		a.turns.lastAt = time.Now()
+		a.turns.lostRaces = 0
+		err := a.sendBacklog(ctx, turn)
+		a.turns.minSnapshotID = a.shared.NextSnapshotID()
+		if ctx.Err() != nil || (turn.MayGiveUp && remote.IsTransient(err)) {
+			return
+		}
+
+		if err != nil {
+			a.logFailure(err)
+		}
+
+		a.turns.err = err
+	})
+}
+
+// hasListingsToSend reports whether the authority has a backlog, and no trouble that a turn would have to wait for.
+func (a *Authority) hasListingsToSend() bool {
+	isInOrder := a.attempts.hasSent && a.sendFailure() == nil && a.maySendHeartbeat()
+	return a.sender.HasBacklog() && isInOrder
+}
+
+// mayTakeTurn reports whether listings would delay nothing else now.
+//
+// A turn reads its batches back from the log, after which the authority needs a newer read of the table to send
+// its changes; see canSend. So each turn must be followed by a poll, and without polls, no turn may overlap a
+// comparison. A turn does not itself need canSend, which never holds if every poll has something to send.
+func (a *Authority) mayTakeTurn() bool {
+	switch {
+	case !a.hasListingsToSend(), a.agenda.awaitsRows, a.agenda.isDue:
+		return false
+	case a.table.canPoll():
+		return a.table.storedID >= a.turns.minSnapshotID
+	}
+
+	return !a.agenda.awaitsComparison
+}
+
+func (a *Authority) sendBacklog(ctx context.Context, turn *Turn) error {
+	// A connector that has been replaced must not list rows which its successor may not have.
+	profile, err := a.session.Profile(ctx)
+	if err != nil {
+		return err
+	}
+
+	if profile.HighestSourceInstance(a.shared.SourceName) > a.store.Instance {
+		a.agenda.needsReconcile = true // registerSource then holds the authority
+		a.agenda.isDue = true
+		return nil
+	}
+
+	for {
+		if err := a.sendListingBatch(ctx, turn); err != nil {
+			return err
+		}
+
+		if !a.hasListingsToSend() || !time.Now().Before(turn.Deadline) {
+			return nil
+		}
+	}
+}
+
+// sendListingBatch sends one batch, unless another writer takes its number, and then reads the log.
+func (a *Authority) sendListingBatch(ctx context.Context, turn *Turn) error {
+	count, err := a.sender.Listings(ctx, a.info, turn.MayGiveUp)
+	switch err = a.explainRefusal(ctx, err); {
+	case err == nil:
+		a.turns.lostRaces = 0
+		turn.OnBatch(count)
+	case !errors.Is(err, remote.ErrLogChanged), a.turns.lostRaces == MaxLostRaces:
+		return err
+	default:
+		a.turns.lostRaces++
+	}
+
+	_, err = a.refreshLogCopy(ctx)
+	return err
+}

@@ -1,0 +1,167 @@
+package compare
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// An orphan is a file or a licence that the log keeps valid, although neither the table nor the
+// state directory has a row for it. An officer may have affirmed the file by hand, or its row may
+// have been deleted while the state directory was lost. No revocation in the table can reach an
+// orphan, so the connector gives it a row of its own making, which is always missing.
+//
+// A new state directory may belong to a second table that nobody has named, or to a table that has
+// only some of an archive's files. So it asks before it acts on orphans; see limit.Checker.Orphans.
+
+// An orphanFinder finds the orphans during a comparison. It walks the copy of the log alongside the
+// rows, which are in the same order, so its memory does not grow with either.
+type orphanFinder struct {
+	view        *state.View
+	now         trust.Time
+	isConfirmed bool // see state.Record.OrphansConfirmed
+	log         *state.LogScanner
+
+	// candidates has a missing row for each key that has no row of the table. It also has a row that
+	// is not missing for each subject that a row of the table has under a newer subject key.
+	candidates *state.Sorter
+}
+
+func newOrphanFinder(v *state.View, candidates *state.Sorter, isConfirmed bool, now trust.Time) *orphanFinder {
+	return &orphanFinder{view: v, now: now, isConfirmed: isConfirmed, log: v.ScanLog(), candidates: candidates}
+}
+
+func (f *orphanFinder) close() {
+	f.log.Close()
+	f.candidates.Close()
+}
+
+// visitRow must be called with each row of the table or the store, in the order of their keys.
+func (f *orphanFinder) visitRow(r *rules.Row) error {
+	if err := f.advanceLog(&r.Key); err != nil {
+		return err
+	}
+
+	if r.IsOrphan {
+		return f.candidates.Add(r)
+	}
+
+	if len(f.view.SubjectKeys) < 2 || !f.view.HasEvents() {
+		return nil
+	}
+
+	for _, subject := range r.SubjectsUnder(f.view.SubjectKeys) {
+		if subject == r.Key.Subject() {
+			continue
+		}
+
+		if err := f.candidates.Add(&rules.Row{Key: rules.NewRowKey(r.Key.Kind(), subject)}); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// advanceLog moves past the log's events up to and including those of nextRowKey, or to the end if
+// that is nil. The licences and files before that key become candidates.
+func (f *orphanFinder) advanceLog(nextRowKey *rules.RowKey) error {
+	var prevKey rules.RowKey
+	for ; f.log.IsValid(); f.log.Next() {
+		key := f.log.Key()
+		if key.Kind().HasFileSubject() {
+			key = rules.NewRowKey(statuslog.KindFile, key.Subject())
+		} else if key.Kind() != statuslog.KindCredential {
+			continue
+		}
+
+		if nextRowKey != nil && nextRowKey.Less(key) {
+			break
+		}
+
+		if key == prevKey || (nextRowKey != nil && key == *nextRowKey) {
+			continue
+		}
+
+		prevKey = key
+		if err := f.candidates.Add(&rules.Row{Key: key, IsMissing: true}); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// finish calls emit with the row of each orphan that needs attention, and with a row that is not
+// missing for each stored orphan that no longer is one. It returns the number of valid orphans.
+func (f *orphanFinder) finish(ctx context.Context, emit func(*rules.Row) error) (validCount int, _ error) {
+	if err := f.advanceLog(nil); err != nil {
+		return 0, err
+	}
+
+	for group, err := range f.candidates.Groups(ctx) {
+		if err != nil {
+			return 0, err
+		}
+
+		change, isValid := f.judgeCandidate(group)
+		if isValid {
+			validCount++
+		}
+
+		if change == nil {
+			continue
+		}
+
+		if err := emit(change); err != nil {
+			return 0, err
+		}
+	}
+
+	return validCount, nil
+}
+
+// judgeCandidate takes the candidates with one key. It returns the row for finish to emit, or nil,
+// and reports whether the key belongs to an orphan that is still valid.
+func (f *orphanFinder) judgeCandidate(group []rules.Row) (change *rules.Row, isValid bool) {
+	v := f.view
+	key := group[0].Key
+	var stored, removal *rules.Row
+	if i := slices.IndexFunc(group, func(r rules.Row) bool { return r.IsOrphan }); i >= 0 {
+		stored = &group[i]
+		removal = &rules.Row{Key: key, IsOrphan: true}
+	}
+
+	if slices.ContainsFunc(group, func(r rules.Row) bool { return !r.IsMissing }) {
+		return removal, false
+	}
+
+	orphan, isOwn := v.OrphanRow(key, f.now)
+	if orphan == nil {
+		return removal, false
+	}
+
+	d := v.Decide(orphan, f.now)
+	isValid = d.Events != nil
+	isReported := stored != nil && v.LookupRow(state.TableProblems, key) != nil
+	switch {
+	case d.Problem == 0:
+		return removal, false
+	case isReported && !isValid:
+		return nil, false
+	case stored != nil && !isReported && stored.Name == orphan.Name: // its event has not been sent yet
+		return orphan, isValid
+	}
+
+	// What a connector has written since the confirmation comes from another state directory with the
+	// same source name, which has the row.
+	if f.isConfirmed && isOwn {
+		return removal, false
+	}
+
+	return orphan, isValid
+}

@@ -1,0 +1,234 @@
+package compare
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/parse"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A DropFunc receives the adverse rows that were held, and that the table has taken back. It is called before
+// they are overwritten.
+type DropFunc func([]*rules.Row) error
+
+// StoreDifferences makes the rows of a comparison pending, unless a poll has stored a newer status meanwhile.
+// If it stores any, it starts a new pass; see state.Record.Pass.
+func StoreDifferences(ctx context.Context, store *state.Store, d *Differences, onDrop DropFunc) error {
+	return storeRows(ctx, store, d.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
+		r.SetReadTime(d.asOf.UnixMicro())
+		stored := w.lookup(r.Key)
+		prev := stored.latest()
+		wasFoundByPoll := r.IsOrphan && prev != nil && !prev.IsOrphan
+		if wasFoundByPoll || r.PredatesPolledStatus(prev, d.basis.Pass) {
+			return
+		}
+
+		next, hasChanged := w.inherit(r, stored)
+		if w.hasUnknownHoldMark(&next, stored) {
+			next.FirstSeenPass = w.pass // so that no earlier confirmation covers it
+		}
+
+		w.write(r, &next, stored, hasChanged || !state.IsSameRow(&next, stored.pending))
+	})
+}
+
+// A Poll is the rows of an authority that have changed.
+type Poll struct {
+	*parse.Result
+	// IgnoresValidRows is set while the table cannot be compared, because only a complete source may lift a status.
+	IgnoresValidRows bool
+}
+
+// StorePoll makes the rows of a poll pending if they say something new. If it stores any, it starts a new pass.
+// It returns the number of new rows with a doubtful name.
+func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFunc) (misnamedCount int, _ error) {
+	err := storeRows(ctx, store, poll.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
+		r.SetReadTime(poll.AsOf.UnixMicro())
+		stored := w.lookup(r.Key)
+		isUsable := r.PrepareIncremental(stored.latest())
+		if !isUsable || (poll.IgnoresValidRows && r.Status == statuslog.StatusValid) {
+			return
+		}
+
+		misnamedCount += CountNewMisnamedRows(r, stored.latest())
+		next, hasChanged := w.inherit(r, stored)
+		w.write(r, &next, stored, hasChanged)
+	})
+
+	return misnamedCount, err
+}
+
+// CountNewMisnamedRows returns how many source rows with a doubtful name r adds to prev, which may be nil.
+func CountNewMisnamedRows(r, prev *rules.Row) int {
+	switch {
+	case !r.MayBeMisnamed():
+		return 0
+	case r.IsUnnamed() && prev != nil: // SpellingChecksum counts such rows
+		return int(max(r.SpellingChecksum-prev.SpellingChecksum, 0))
+	case r.IsUnnamed():
+		return int(r.SpellingChecksum)
+	case prev == nil, prev.IsMissing:
+		return 1
+	}
+
+	return 0
+}
+
+// A pendingWriter stores the rows of one read as one pass.
+type pendingWriter struct {
+	store   *state.Store
+	view    *state.View
+	batch   *state.Batch
+	pass    uint64
+	now     trust.Time
+	dropped []*rules.Row // since the last call of the DropFunc
+}
+
+// maxDroppedRows bounds the memory of a pendingWriter.
+const maxDroppedRows = 10_000
+
+// storeRows calls storeRow with the merged row of each key, and commits what it has written.
+func storeRows(
+	ctx context.Context,
+	store *state.Store,
+	rows *state.Sorter,
+	onDrop DropFunc,
+	storeRow func(*pendingWriter, *rules.Row),
+) (err error) {
+	if rows.Len() == 0 {
+		return nil
+	}
+
+	w := &pendingWriter{
+		store: store,
+		view:  store.NewView(),
+		batch: store.NewBatch(),
+		pass:  store.Pass + 1,
+		now:   trust.TimeOf(time.Now()),
+	}
+	defer func() { err = errors.Join(err, w.view.Close()) }()
+
+	for group, err := range rows.Groups(ctx) {
+		if err != nil {
+			return err
+		}
+
+		storeRow(w, new(rules.MergeRows(group)))
+		if w.view.Err() != nil {
+			return nil // Close reports it
+		}
+
+		if len(w.dropped) == maxDroppedRows {
+			if err := onDrop(w.dropped); err != nil {
+				return err
+			}
+
+			w.dropped = nil
+		}
+
+		if err := w.batch.CommitIfLarge(); err != nil {
+			return err
+		}
+	}
+
+	if err := onDrop(w.dropped); err != nil {
+		return err
+	}
+
+	if store.Pass != w.pass { // no row was new
+		return nil
+	}
+
+	return w.batch.Commit(false)
+}
+
+// storedVersions holds what the store has under one key. Either may be nil.
+type storedVersions struct{ pending, reconciled *rules.Row }
+
+func (s storedVersions) latest() *rules.Row { return cmp.Or(s.pending, s.reconciled) }
+
+func (w *pendingWriter) lookup(key rules.RowKey) storedVersions {
+	return storedVersions{pending: w.view.Pending(key), reconciled: w.view.Reconciled(key)}
+}
+
+// inherit returns r with what it inherits from the store and the log, and reports whether it says something new.
+func (w *pendingWriter) inherit(r *rules.Row, stored storedVersions) (next rules.Row, hasChanged bool) {
+	prev := stored.latest()
+	next, hasChanged = r.InheritFrom(prev, stored.reconciled, w.pass)
+	w.view.KeepUntilLoggedExpiry(&next, w.now)
+	if !r.IsOrphan && (prev == nil || prev.IsOrphan) {
+		w.view.InheritFromLog(&next)
+	}
+
+	return next, hasChanged
+}
+
+// hasUnknownHoldMark reports whether the log has a hold mark for an old row that this state directory does not hold.
+func (w *pendingWriter) hasUnknownHoldMark(r *rules.Row, stored storedVersions) bool {
+	return stored.pending == nil && r.FirstSeenPass != w.pass && w.view.Decide(r, w.now).Effect.NeedsConfirmation
+}
+
+// write stores what follows from the row r of a read. next is the result of inherit.
+func (w *pendingWriter) write(r, next *rules.Row, stored storedVersions, needsAttention bool) {
+	if w.dropsHeldStatus(r, stored) {
+		w.dropped = append(w.dropped, stored.pending)
+	}
+
+	switch {
+	case r.IsOrphan:
+		w.writeOrphan(r)
+	case r.IsMissing && !w.wasAccepted(stored) && !w.view.WouldLeaveOrphan(next, w.now):
+		w.batch.Delete(state.TablePending, r.Key)
+	case needsAttention:
+		w.batch.SetRow(state.TablePending, next)
+	default:
+		return
+	}
+
+	w.store.Pass = w.pass
+}
+
+// writeOrphan stores a row that orphanFinder.finish has emitted.
+func (w *pendingWriter) writeOrphan(r *rules.Row) {
+	if r.IsMissing {
+		r.FirstSeenPass = w.pass
+		w.batch.SetRow(state.TablePending, r)
+		return
+	}
+
+	for _, table := range []state.Table{state.TablePending, state.TableReconciled, state.TableProblems} {
+		w.batch.Delete(table, r.Key)
+	}
+}
+
+// wasAccepted reports whether a row came with a table that looked complete or was confirmed.
+func (w *pendingWriter) wasAccepted(stored storedVersions) bool {
+	switch {
+	case stored.reconciled != nil:
+		return true
+	case stored.pending == nil:
+		return false
+	}
+
+	return stored.pending.IsMissing || !w.store.Holds(stored.pending, rules.Effect{})
+}
+
+// dropsHeldStatus reports whether r takes back an adverse status that the mass-change limit holds.
+func (w *pendingWriter) dropsHeldStatus(r *rules.Row, stored storedVersions) bool {
+	pending := stored.pending
+	if pending == nil || pending.IsUnnamed() || pending.IsLicenceKey() {
+		return false
+	}
+
+	isAdverse := pending.Status != statuslog.StatusValid && !pending.IsMissing && !pending.Flaw.LeavesStatusUnknown()
+	isHeld := isAdverse && w.store.Holds(pending, rules.Effect{IsAdverse: true})
+	isUnsent := stored.reconciled == nil || stored.reconciled.Status != pending.Status
+	isRetracted := r.IsMissing || r.Status == statuslog.StatusValid
+	return isHeld && isUnsent && isRetracted
+}

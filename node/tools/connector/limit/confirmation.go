@@ -1,0 +1,107 @@
+package limit
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// confirmationCode returns the code that confirms a change in this state directory.
+func (c *Checker) confirmationCode(description string) string {
+	sum := sm3.Sum([]byte(c.Store.Salt), []byte(description))
+	return fmt.Sprintf("%x", sum[:5])
+}
+
+func (c *Checker) massChangeCode(pass uint64) string {
+	return fmt.Sprint(pass, "-", c.confirmationCode(strconv.FormatUint(pass, 10)))
+}
+
+// passOfCode returns the pass up to which a confirmation code covers rows, or 0 if it covers none.
+func passOfCode(code string) uint64 {
+	passText, _, hasPass := strings.Cut(code, "-")
+	if !hasPass {
+		return 0
+	}
+
+	pass, _ := strconv.ParseUint(passText, 10, 64) // zero after an error
+	return pass
+}
+
+// applyConfirmation clears the rows that a person has confirmed.
+//
+// A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes
+// all day would invalidate a digest before anybody had read the report. A row that changes gets a
+// later pass, so the rows up to a pass are among those that the person saw.
+func (c *Checker) applyConfirmation(rowCount int) error {
+	s := c.Store
+	pass := passOfCode(c.ConfirmedCode)
+	if c.ConfirmedCode != c.massChangeCode(pass) || pass <= s.Cleared {
+		return nil
+	}
+
+	if pass > s.Checked { // otherwise the person has not seen the table's present size
+		s.Rows = rowCount
+	}
+
+	s.Cleared = pass
+	clear(s.Used[:])
+	return c.Table.reset()
+}
+
+// Orphans returns the Hold that a new state directory needs before it acts on orphans, or nil.
+// That hold delays no other row. Its code stays valid if the number of orphans falls, as it does
+// when an officer marks some files as unlisted.
+func (c *Checker) Orphans() (*Hold, error) {
+	if c.Store.OrphansConfirmed {
+		return nil, nil
+	}
+
+	countText, _, _ := strings.Cut(c.ConfirmedCode, "-")
+	confirmedCount, _ := strconv.Atoi(countText) // zero after an error
+	if c.ConfirmedCode != c.orphansCode(confirmedCount) {
+		confirmedCount = 0
+	}
+
+	if count := c.OrphanCount; count > confirmedCount {
+		return &Hold{Code: c.orphansCode(count), Rows: c.Counts.Rows, WithoutRow: count}, nil
+	}
+
+	c.Store.OrphansConfirmed = true
+	return nil, c.Store.SaveRecord()
+}
+
+func (c *Checker) orphansCode(count int) string {
+	return fmt.Sprint(count, "-", c.confirmationCode(fmt.Sprint("orphans ", count)))
+}
+
+// Source returns the Hold that a state directory needs before it uses a source's name, or nil. profile has the
+// authority's sources.
+func (c *Checker) Source(name string, profile *api.AuthorityProfile) *Hold {
+	s := c.Store
+	isNewDirectory := s.Source == ""
+	hold := &Hold{Rows: c.Counts.Rows, TakenOver: !isNewDirectory && s.Highest > s.Instance}
+	hold.Replaces = hold.TakenOver || (isNewDirectory && profile.HasSource(name))
+	hold.AddsSource = isNewDirectory && !hold.Replaces && len(profile.Sources) > 0
+	if !hold.Replaces && !hold.AddsSource {
+		return nil
+	}
+
+	if hold.Replaces && !s.OrphansConfirmed { // one confirmation covers the replacement and the rows that it has lost
+		hold.WithoutRow = c.OrphanCount
+	}
+
+	hold.Code = c.confirmationCode(fmt.Sprintln("source", name, hold.Replaces, hold.WithoutRow))
+	if hold.TakenOver { // an earlier confirmation must not take the source back
+		hold.Code = c.confirmationCode(fmt.Sprintln(hold.Code, s.Instance))
+	}
+
+	if c.ConfirmedCode != hold.Code {
+		return hold
+	}
+
+	s.OrphansConfirmed = s.OrphansConfirmed || hold.Replaces
+	return nil
+}

@@ -1,0 +1,243 @@
+package limit
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/tools/connector/compare"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// pendingCounts counts pending rows for the mass-change limit.
+type pendingCounts struct {
+	ChangeCounts
+	impliedAdverse int // the adverse rows that other rows imply
+	newAdverse     int // the adverse rows that no budget has seen
+	unreadable     int // the flawed rows that are adverse changes; Adverse does not include them
+	misnamed       int // the growth of the rows that may be missing rows under a garbled name
+	repairs        int // the lifting rows that no budget counts; see rules.Effect.IsRepair
+
+	archived          sourceRowCount // missing rows whose licences would not pass anyway
+	garbled           sourceRowCount // rows that have lost their status or their file's expiry date
+	unreadableInForce sourceRowCount // the garbled rows that have lost the status of a licence in force
+	withoutExpiry     sourceRowCount // the other garbled rows of licences in force
+
+	latestPass     uint64 // pass of the newest row that counts
+	wasHeldBefore  bool   // a row needs a confirmation whatever the counts are
+	hasUndatedLift bool   // a row without a time lifts a status
+	hasLostLicence bool   // a licence that has not ended has left the table, as after a restore
+	hasLostEnd     bool   // a final status has left the table, as after a restore
+
+	hasUndatedReinstatement bool // a row without a time lifts a status that the table itself has shown
+	hasMissingRow           bool // a row has left the table without having ended, whatever its name
+}
+
+// A sourceRowCount estimates how many rows of the source lie behind some of the connector's rows. One
+// source row can give rows for a licence, its key, its lower versions and each revision of its file.
+type sourceRowCount struct{ licences, filesOfLicences, otherFiles int }
+
+func (c *sourceRowCount) add(r *rules.Row) {
+	switch {
+	case r.IsLicenceKey(), r.ImpliedByHigherVersion:
+	case r.Key.Kind() == statuslog.KindCredential:
+		c.licences++
+	case !r.AffirmsFile: // an earlier revision, or a row that names nothing
+	case r.LicenceSubjects == nil, r.UsesLicenceKey:
+		c.otherFiles++
+	default:
+		c.filesOfLicences++
+	}
+}
+
+func (c *sourceRowCount) total() int { return max(c.licences, c.filesOfLicences) + c.otherFiles }
+
+// countHeldRows counts the pending rows of the passes after afterPass that may not be sent yet.
+func countHeldRows(
+	ctx context.Context,
+	s *state.Store,
+	v *state.View,
+	afterPass uint64,
+	now trust.Time,
+) (counts pendingCounts, _ error) {
+	for r := range v.Rows(state.TablePending) {
+		if r.FirstSeenPass <= afterPass || isExemptFromLimit(v, r) {
+			continue
+		}
+
+		if r.IsObsolete(now) {
+			counts.addObsolete(r)
+			continue
+		}
+
+		d := v.Decide(r, now)
+		if s.Holds(r, d.Effect) {
+			counts.add(r, &d)
+		}
+
+		if r.Flaw != 0 && !r.IsMissing {
+			counts.addFlaw(r, v.Reconciled(r.Key), &d)
+		}
+
+		if d.Effect.IsAdverse && !r.IsUnreadable() && r.FirstSeenPass > s.Adverse {
+			counts.newAdverse++
+		}
+	}
+
+	return counts, errors.Join(v.Err(), ctx.Err())
+}
+
+func isExemptFromLimit(v *state.View, r *rules.Row) bool {
+	switch {
+	case r.IsOrphan:
+		return true // see Checker.Orphans
+	case r.IsLicenceKey():
+		return !v.WasProposed(r) // the key's files count instead
+	}
+
+	return r.HasEmptyName // whichever licence the row means is not listed
+}
+
+// addObsolete counts a missing row that concerns no licence that could still pass.
+func (c *pendingCounts) addObsolete(r *rules.Row) {
+	c.archived.add(r)
+
+	// A row without a name is known by its line, so it seems to be replaced whenever it moves.
+	if r.IsUnnamed() {
+		c.misnamed -= compare.CountNewMisnamedRows(r, nil)
+	}
+}
+
+func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
+	prevCounts := c.ChangeCounts
+	switch {
+	case d.Effect.IsAdverse && r.IsUnreadable():
+		c.unreadable++
+	case d.Effect.IsAdverse:
+		c.Adverse++
+		if r.ImpliedByHigherVersion {
+			c.impliedAdverse++
+		}
+	case d.Effect.LiftsStatus:
+		c.Lifted++
+		if d.Effect.IsRepair {
+			c.repairs++
+		}
+
+		c.hasUndatedLift = c.hasUndatedLift || r.IsUndated
+		if r.IsUndated && r.FollowsAdverse {
+			c.hasUndatedReinstatement = true
+		}
+	}
+
+	switch {
+	case r.ImpliedByHigherVersion: // its higher version counts
+	case r.IsMissing && d.StopsLicence:
+		c.Missing++
+	case r.IsMissing:
+		c.archived.add(r)
+	case suggestsWrongQuery(r):
+		c.Flawed++
+	}
+
+	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
+	switch d.Problem {
+	case rules.ProblemMissing:
+		c.hasMissingRow = true
+		c.hasLostLicence = c.hasLostLicence || !r.MayBeMisnamed() // a repair also removes such rows
+	case rules.ProblemFinal:
+		c.hasLostEnd = c.hasLostEnd || r.FollowsAdverse
+	}
+
+	if c.ChangeCounts != prevCounts || d.Problem == rules.ProblemFinal {
+		c.latestPass = max(c.latestPass, r.FirstSeenPass)
+	}
+}
+
+// addFlaw counts the signs of a garbled table in a flawed row. reconciled may be nil.
+func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
+	c.misnamed += compare.CountNewMisnamedRows(r, reconciled)
+
+	// A file whose cell is empty keeps the date in the log.
+	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
+	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
+	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
+	if r.IsUnreadable() || hasLostExpiry {
+		c.garbled.add(r)
+	}
+
+	if hasLostExpiry && (r.HasBadExpires || !d.StopsLicence) { // the row still says valid
+		c.withoutExpiry.add(r)
+	} else if d.StopsLicence {
+		c.unreadableInForce.add(r)
+	}
+}
+
+// suggestsWrongQuery reports whether r has a flaw that a correct query would rarely return.
+func suggestsWrongQuery(r *rules.Row) bool {
+	switch r.Flaw {
+	case 0, rules.ProblemBadFile, rules.ProblemFileExpiry:
+		return false
+	case rules.ProblemLowerVersions: // with the prefix, the authority says that the row is right
+		return !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)
+	default:
+		return true
+	}
+}
+
+// isPlausibleFirstLoad reports whether a first load of rowCount rows needs no confirmation. It has years
+// of changes, but few tables have mostly adverse rows or only bad ones.
+func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) bool {
+	hasTooManyAdverse := isMostlyAdverse(c.Adverse-c.impliedAdverse, rowCount, limits)
+	hasTooManyFlaws := c.Flawed > min(limits.Flawed, max(rowCount-1, 0))
+	return !hasTooManyAdverse && !hasTooManyFlaws && c.Lifted <= limits.Lifted
+}
+
+func isMostlyAdverse(adverseCount, rowCount int, limits ChangeCounts) bool {
+	return adverseCount > max(rowCount/2, limits.Adverse)
+}
+
+// markCount returns how many of the held rows get a hold mark; see MayMark.
+func (c *pendingCounts) markCount(isContained, isFirstLoad bool) int {
+	switch {
+	case isContained:
+		return c.Adverse + c.unreadable
+	case isFirstLoad:
+		return 0
+	}
+
+	return c.Adverse
+}
+
+// maxGarbledRows is the number of garbled rows that even the smallest table may have.
+const maxGarbledRows = 20
+
+// isMostlyGarbled reports whether too many of rowCount rows are garbled to treat them individually.
+// Every such export would cost each licence in force two events of its limited history. validCount is the
+// number of rows that still say valid.
+func (c *pendingCounts) isMostlyGarbled(rowCount, validCount int) bool {
+	garbledInForce := c.unreadableInForce.total() + c.withoutExpiry.total()
+	intactInForce := validCount - c.withoutExpiry.total()
+	return garbledInForce > intactInForce && c.garbled.total() > max(rowCount/2, maxGarbledRows)
+}
+
+// vanishedCount returns the number of missing licences in force that no new row makes up for, as when a
+// renewal replaces a file. shrinkage is the number of rows by which the table has shrunk.
+func (c *pendingCounts) vanishedCount(shrinkage int) int {
+	return min(c.Missing, max(shrinkage-c.archived.total()+c.misnamed, 0))
+}
+
+// looksRestored reports whether reinstatements without a time may come from a backup. vanished is the
+// result of vanishedCount.
+func (c *pendingCounts) looksRestored(vanished int) bool {
+	if c.hasUndatedReinstatement && c.hasMissingRow { // real licences have odd identifiers too
+		return true
+	}
+
+	hasShrunk := c.hasLostLicence && vanished > 0 // a renewal only replaces a row
+	return c.hasUndatedLift && (hasShrunk || c.hasLostEnd)
+}

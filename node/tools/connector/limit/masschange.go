@@ -1,0 +1,222 @@
+// Package limit decides what must wait for a person: a mass change, the licences that a new state directory finds
+// without a row, and a source whose name is new or taken. It owns the daily budgets, and derives the codes with
+// which a person confirms a Hold.
+package limit
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+
+	"github.com/hutong-project/hutong/node/tools/connector/parse"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A Checker checks one authority's pending rows against its last comparison. Its methods change the store, so only
+// the store's owner may call them.
+type Checker struct {
+	Store         *state.Store
+	Table         Table
+	ConfirmedCode string // the code that a person has confirmed, or ""
+
+	// These are from the last comparison.
+	Counts      parse.Counts
+	OrphanCount int
+	Signs       Signs
+}
+
+// MassChange records durably which pending rows may be sent, and returns the change that
+// must wait for a person's confirmation, or nil.
+//
+// A faulty UPDATE could revoke or reinstate thousands of licences, and a revocation is hard to undo.
+// So adverse changes and reinstatements have daily budgets. Changes beyond them are held, and affect
+// no other licence. If the table itself looks incomplete, all new rows are held, except for adverse
+// statuses within their budget: holding back a revocation is a risk too.
+func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time) (*Hold, error) {
+	s := c.Store
+	prevRecord := s.Record
+	rowCount := c.namedRowCount()
+	if err := c.applyConfirmation(rowCount); err != nil {
+		return nil, err
+	}
+
+	s.Checked = max(s.Checked, s.Cleared)
+	newRows, err := countHeldRows(ctx, s, v, s.Checked, now)
+	if err != nil {
+		return nil, err
+	}
+
+	looksComplete, err := c.checkNewRows(newRows, rowCount, now)
+	if err != nil {
+		return nil, err
+	}
+
+	if looksComplete {
+		s.Checked = s.Pass
+		s.Rows = rowCount
+	}
+
+	var held pendingCounts
+	hasEarlierHold := prevRecord.Checked > s.Cleared || newRows.wasHeldBefore
+	exceedsBudget := max(s.Held, s.HeldLifts, s.HeldFlaws) > s.Cleared
+	if !looksComplete || hasEarlierHold || exceedsBudget {
+		if held, err = countHeldRows(ctx, s, v, s.Cleared, now); err != nil {
+			return nil, err
+		}
+	}
+
+	isClear := looksComplete && held.Adverse+held.unreadable+held.Lifted == 0
+	if isClear {
+		s.Cleared = s.Pass
+	}
+
+	hasRoomForMarks := c.Table.reserveMarks(s, held.markCount(looksComplete, s.IsFirstLoad()))
+	if !reflect.DeepEqual(s.Record, prevRecord) {
+		if err := s.SaveRecord(); err != nil {
+			return nil, err
+		}
+	}
+
+	if isClear {
+		return nil, nil
+	}
+
+	if !looksComplete {
+		held.latestPass = max(held.latestPass, s.Emptied, s.Checked+1)
+		held.Flawed = max(held.Flawed, newRows.Flawed) // an adverse row counts as flawed even if it is sent
+	}
+
+	return &Hold{
+		Code:         c.massChangeCode(held.latestPass),
+		Rows:         c.Counts.Rows,
+		ChangeCounts: held.ChangeCounts,
+		Contained:    looksComplete,
+
+		hasTooManyMarks: !hasRoomForMarks,
+	}, nil
+}
+
+// namedRowCount returns the size of the table for the limits. A table that loses its identifiers has shrunk, but is
+// not empty.
+func (c *Checker) namedRowCount() int {
+	if c.Counts.Rows == 0 {
+		return 0
+	}
+
+	return max(c.Counts.Rows-c.Counts.EmptyNames, 1)
+}
+
+// checkNewRows reports whether a table of rowCount rows with these new changes looks complete. It
+// charges the changes to their budgets, or holds those that exceed them.
+//
+// An incomplete table stops the heartbeat, and with it every licence of the authority. So a table counts
+// as incomplete only if the connector cannot tell which licences might wrongly pass.
+func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Time) (looksComplete bool, _ error) {
+	s := c.Store
+	limits := c.Table.AuthorityLimits(cmp.Or(s.Rows, rowCount))
+	isEmpty := s.Emptied > s.Checked
+	if s.IsFirstLoad() {
+		if counts.wasHeldBefore { // the lost hold may also include suspended licences, which have no mark
+			s.Held = s.Pass
+		}
+
+		if c.Signs.IsMostlyAdverse {
+			limits.Adverse = 0
+		}
+
+		return !isEmpty && counts.isPlausibleFirstLoad(rowCount, limits), nil
+	}
+
+	// A revocation does not wait for the rest of the table.
+	if err := c.chargeAdverse(&counts, limits, now); err != nil {
+		return false, err
+	}
+
+	if isEmpty || counts.isMostlyGarbled(rowCount, c.Counts.Valid) {
+		return false, nil
+	}
+
+	hasRoomForMarks := c.reserveNewMarks(&counts, limits)
+	vanished := counts.vanishedCount(s.Rows - rowCount)
+	if !hasRoomForMarks || (vanished > 0 && c.Signs.LooksTruncated) {
+		return false, nil
+	}
+
+	isLossWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Missing: vanished}, limits, now)
+	if !isLossWithinLimit {
+		return false, nil
+	}
+
+	// Bad rows cause nothing that a repair cannot undo, so they leave the table's budget to the others.
+	areFlawsWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Adverse: counts.unreadable}, limits, now)
+	if !areFlawsWithinLimit {
+		s.HeldFlaws = s.Pass
+	}
+
+	if counts.looksRestored(vanished) {
+		s.HeldLifts = s.Pass
+		return true, nil
+	}
+
+	return true, c.chargeLifts(&counts, limits, now)
+}
+
+// chargeAdverse charges the new adverse statuses to the budgets, or else holds them.
+func (c *Checker) chargeAdverse(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
+	c.Store.Adverse = c.Store.Pass
+	fits, err := c.spendWithTable(ChangeCounts{Adverse: counts.newAdverse}, limits, now)
+	if !fits {
+		c.Store.Held = c.Store.Pass
+	}
+
+	return err
+}
+
+// chargeLifts charges the new reinstatements to the budgets, or else holds them.
+func (c *Checker) chargeLifts(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
+	fits, err := c.spendWithTable(ChangeCounts{Lifted: counts.Lifted - counts.repairs}, limits, now)
+	if !fits {
+		c.Store.HeldLifts = c.Store.Pass
+	}
+
+	return err
+}
+
+// spendWithTable charges a change to the budgets of both the authority and the table, if it fits both.
+func (c *Checker) spendWithTable(change, limits ChangeCounts, now trust.Time) (fits bool, err error) {
+	if change == (ChangeCounts{}) {
+		return true, nil
+	}
+
+	authorityBudget := c.Store.ChangeBudget
+	if fits = spend(&authorityBudget, change, limits, now); !fits {
+		return false, nil
+	}
+
+	if fits, err = c.Table.spend(change, now); !fits || err != nil {
+		return false, err
+	}
+
+	c.Store.ChangeBudget = authorityBudget
+	return true, nil
+}
+
+// reserveNewMarks reserves the hold marks of the new rows. It reports false if they would add too many events to
+// every node's log.
+func (c *Checker) reserveNewMarks(counts *pendingCounts, limits ChangeCounts) (hasRoom bool) {
+	if counts.Adverse+counts.unreadable > max(maxHoldMarks, limits.Adverse) {
+		return false
+	}
+
+	newMarks := 0
+	if c.Store.Held > c.Store.Checked {
+		newMarks += counts.Adverse
+	}
+
+	if counts.unreadable > limits.Adverse {
+		newMarks += counts.unreadable
+	}
+
+	return c.Table.reserveMarks(c.Store, c.Store.Marks+newMarks)
+}

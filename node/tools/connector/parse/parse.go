@@ -1,0 +1,147 @@
+// Package parse turns an authority's source rows into the rows of package rules, sorted by key.
+//
+// One source row may give several: for its licence, each lower version of it, its licence key, and each signed
+// range of its file. A fault of a row becomes that row's flaw. Only a fault of the configuration is an error.
+package parse
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/remote"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+)
+
+// Config holds what the meaning of a row depends on.
+type Config struct {
+	Authority   *remote.Authority
+	Store       *state.Store // for the copy of the log, and the records of files
+	SourceName  string
+	StatusWords source.StatusWords
+	Zone        *time.Location // of the times that have none
+	// IsListed reports whether the trust list has an anchor for an authority.
+	IsListed func(ctx context.Context, code string) (bool, error)
+	// OnParsed is called with the number of source rows since its last call.
+	OnParsed func(count int)
+}
+
+// Counts holds the numbers of source rows.
+type Counts struct {
+	Rows       int
+	EmptyNames int // the rows that have neither an identifier nor a file
+	Valid      int // the rows that name a licence and say that it is valid
+	Undated    int // those of the valid ones that have an identifier, and no expiry date
+}
+
+// A Result is the parsed rows of one share.
+type Result struct {
+	source.ReadResult
+	Rows           *state.Sorter
+	Counts         Counts
+	LatestChangeAt int64 // in Unix microseconds
+
+	unmappedWords map[string]bool // see parser.unmappedWords
+}
+
+// Share parses an authority's rows of a snapshot that has no error. The caller must close the rows. Calls may run
+// concurrently, even for one authority.
+func Share(ctx context.Context, cfg Config, share snapshot.Share) (*Result, error) {
+	p := newParser(ctx, cfg)
+	logView := cfg.Store.NewView()
+	if logView.HasEvents() {
+		p.logView = logView
+	}
+
+	c := &collector{
+		parser:   p,
+		onParsed: cfg.OnParsed,
+		result: &Result{
+			ReadResult:     share.ReadResult,
+			Rows:           cfg.Store.NewSorter(),
+			LatestChangeAt: share.LatestChangeAt,
+			unmappedWords:  p.unmappedWords,
+		},
+	}
+	prefetcher := filePrefetcher{parser: p, emit: c.add, maxQueued: 4 * runtime.GOMAXPROCS(0)}
+	err := share.Visit(ctx, prefetcher.add)
+	err = errors.Join(prefetcher.drain(0, err), logView.Close())
+
+	hasOnlyPrintedNumbers := share.RowCount > 0 && !c.hasUsableName
+	if err == nil && hasOnlyPrintedNumbers && share.IsWholeTable() { // a poll has too few rows to tell
+		err = source.ErrOnlyPrintedNumbers
+	}
+
+	if err != nil {
+		c.result.Rows.Close()
+		return nil, err
+	}
+
+	c.reportProgress()
+	return c.result, nil
+}
+
+func newParser(ctx context.Context, cfg Config) *parser {
+	return &parser{
+		authority:     cfg.Authority,
+		subjectKeys:   cfg.Authority.Shared.SubjectKeys,
+		sourceName:    cfg.SourceName,
+		statusWords:   cfg.StatusWords,
+		zone:          cfg.Zone,
+		now:           time.Now(),
+		store:         cfg.Store,
+		isListed:      func(code string) (bool, error) { return cfg.IsListed(ctx, code) },
+		unmappedWords: map[string]bool{},
+	}
+}
+
+// A collector adds the source rows of one share to its Result.
+type collector struct {
+	parser        *parser
+	result        *Result
+	hasUsableName bool // some row has a file, or something other than a printed number
+
+	onParsed     func(count int)
+	reportedRows int
+}
+
+// add parses a source row. file is nil if the row names none.
+func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
+	counts := &c.result.Counts
+	if counts.Rows%1024 == 0 || file != nil { // parsing a large share takes minutes
+		c.parser.now = time.Now()
+		c.reportProgress()
+	}
+
+	counts.Rows++
+	identifierCell := sourceRow.Fields[source.ColumnIdentifier]
+	c.hasUsableName = c.hasUsableName || file != nil || !isPrintedNumber(identifierCell)
+
+	hasIdentifier := identifierCell != "" || (file != nil && file.identifier != "")
+	before := *counts // one source row may expand to several rows, but counts once
+	return c.parser.expandRow(sourceRow, file, func(r rules.Row) error {
+		if r.NamesValidLicence() {
+			counts.Valid = before.Valid + 1
+		}
+
+		if hasIdentifier && r.IsUndatedLicence() {
+			counts.Undated = before.Undated + 1
+		}
+
+		if r.HasEmptyName {
+			counts.EmptyNames++
+		}
+
+		c.result.LatestChangeAt = max(c.result.LatestChangeAt, min(r.StatusChangedAt, c.parser.now.UnixMicro()))
+		return c.result.Rows.Add(&r)
+	})
+}
+
+func (c *collector) reportProgress() {
+	c.onParsed(c.result.Counts.Rows - c.reportedRows)
+	c.reportedRows = c.result.Counts.Rows
+}

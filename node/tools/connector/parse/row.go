@@ -1,0 +1,222 @@
+package parse
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/remote"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A parser converts the source rows of one read into the connector's rows.
+type parser struct {
+	authority   *remote.Authority
+	subjectKeys []*statuslog.SubjectKey // those of the authority
+	sourceName  string
+	statusWords source.StatusWords
+	zone        *time.Location
+	now         time.Time
+	store       *state.Store                         // for its file records
+	logView     *state.View                          // nil if the log has no events
+	isListed    func(authority string) (bool, error) // whether the trust list has an anchor for it
+
+	unmappedWords map[string]bool // stops growing above source.MaxUnmappedWords
+}
+
+// parse converts a source row. It fails only on a configuration error, which is likely to affect
+// every row. A problem with the row itself becomes the row's flaw. setKeyAndName must set the row's
+// key and name.
+func (p *parser) parse(
+	sourceRow *source.Row,
+	setKeyAndName func(*source.Row, *rules.Row) error,
+) (r rules.Row, err error) {
+	fields := &sourceRow.Fields
+	if reason := fields[source.ColumnReason]; statement.CheckReason(reason) == nil { // free text is not even stored
+		r.Reason = reason
+	}
+
+	status, isKnownStatus := p.statusWords.Parse(fields[source.ColumnStatus])
+	if !isKnownStatus || sourceRow.Malformed {
+		status = statuslog.StatusOther
+	}
+
+	r.Status = status
+	r.SpellingChecksum = int64(sourceRow.SpellingChecksum)
+	if err := setKeyAndName(sourceRow, &r); err != nil {
+		return r, err
+	}
+
+	if !isKnownStatus {
+		r.Flaw = max(r.Flaw, rules.ProblemUnknownStatus)
+	}
+
+	if sourceRow.Malformed {
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+		r.StatusChangedAt = rules.UnknownChangeTime
+		r.ExpiryChangedAt = rules.UnknownChangeTime
+	} else {
+		p.parseTimes(sourceRow, &r)
+
+		// A total or a signature below the table names no licence, and --map would not repair it.
+		if !isKnownStatus && !r.IsUnnamed() && len(p.unmappedWords) <= source.MaxUnmappedWords {
+			p.unmappedWords[fields[source.ColumnStatus]] = true
+		}
+	}
+
+	if r.Key.Kind() != statuslog.KindCredential && !p.wouldNodeAccept(r) {
+		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+	}
+
+	if r.Flaw.LeavesStatusUnknown() {
+		r.Status = statuslog.StatusOther
+		r.EffectiveAt = 0
+		r.Reason = ""
+	}
+
+	if r.IsUnnamed() { // the report shows the status
+		r.Status = status
+		r.SpellingChecksum = 1
+	}
+
+	return r, nil
+}
+
+// wouldNodeAccept reports whether a node would accept the event of r.
+func (p *parser) wouldNodeAccept(r rules.Row) bool {
+	e := r.ToEvent(r.Key.Subject(), trust.TimeOf(p.now))
+	b := statuslog.Batch{
+		Province:  p.authority.Province,
+		Authority: p.authority.Authority,
+		Number:    1,
+		Time:      e.Effective,
+		Events:    []statuslog.Event{e},
+	}
+	return b.Check() == nil
+}
+
+// setKeyAndName sets the key and the name of r. The identifier takes precedence, because it reaches
+// every form of a licence.
+func (p *parser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
+	fields := &sourceRow.Fields
+	var subject trust.Subject
+	r.Name = cmp.Or(
+		fields[source.ColumnIdentifier],
+		fields[source.ColumnHandle],
+		fields[source.ColumnSubject],
+		fields[source.ColumnLicenceKey],
+	)
+	switch {
+	case identifier.IsLocalName(fields[source.ColumnIdentifier]):
+		return statement.ErrLocalNumber
+	case fields[source.ColumnIdentifier] != "" && len(p.subjectKeys) == 0:
+		return route.ErrNoSubjectKey
+	case fields[source.ColumnIdentifier] != "":
+		var err error
+		if subject, err = p.resolveIdentifier(r); err != nil {
+			return err
+		}
+	case fields[source.ColumnHandle] != "":
+		subject, _ = route.SubjectFromHandle(sheet.Compact(r.Name)) // zero after an error
+	default:
+		err := subject.UnmarshalText([]byte(sheet.Word(fields[source.ColumnSubject])))
+		if err != nil {
+			subject = trust.Subject{}
+		}
+	}
+
+	r.Key = rules.NewRowKey(statuslog.KindCredential, subject)
+	if subject.IsZero() {
+		r.HasEmptyName = !namesLicence(sourceRow) && !sourceRow.Malformed
+		markUnnamed(r, sourceRow)
+	}
+
+	return nil
+}
+
+// markUnnamed gives r the key and the flaw of a row without a licence.
+func markUnnamed(r *rules.Row, sourceRow *source.Row) {
+	r.Name = fmt.Sprintf("%.256s", r.Name)
+	if r.Name == "" && sourceRow.Line > 0 {
+		r.Name = "#" + strconv.Itoa(sourceRow.Line)
+	}
+
+	r.Key = rules.NewRowKey(0, trust.Subject(sm3.Sum([]byte{byte(r.Status)}, []byte(r.Name))))
+	r.Flaw = cmp.Or(r.Flaw, rules.ProblemNoLicence)
+}
+
+// isPrintedNumber reports whether a value in the identifier column is really a 证照编号. Even a 证照标识
+// that breaks the standard has dots between its parts.
+func isPrintedNumber(text string) bool {
+	name, isVerbatim := strings.CutPrefix(text, identifier.VerbatimPrefix)
+	name = sheet.Compact(name)
+	if sheet.IsRoundedNumber(name) { // its dot is a decimal point, and no credential carries it
+		return true
+	}
+
+	return text != "" && !isVerbatim && !strings.Contains(name, ".")
+}
+
+// resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows
+// "Several keys" in docs/formats/writers.md.
+func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
+	licence, name, isParsed := statustable.ParseIdentifier(r.Name)
+	r.Name = name
+
+	bareName, isVerbatim := strings.CutPrefix(r.Name, identifier.VerbatimPrefix)
+	r.Version = licence.Version
+	namesOtherAuthority := isParsed && licence.Issuer != p.authority.Authority
+	if namesOtherAuthority {
+		isListed, err := p.isListed(licence.Issuer)
+		if err != nil {
+			return trust.Subject{}, err
+		}
+
+		if isListed {
+			r.Flaw = rules.ProblemOtherAuthority
+			return trust.Subject{}, nil
+		}
+	}
+
+	isIrregular := !isParsed || (namesOtherAuthority && licence.IsStandard())
+	switch {
+	case !isParsed && identifier.Check(identifier.VerbatimPrefix+bareName) != nil:
+		return trust.Subject{}, nil
+	case !isParsed && isPrintedNumber(r.Name): // a revocation under it would reach no credential
+		return trust.Subject{}, nil
+	case isIrregular && !isVerbatim: // a real licence may carry it
+		r.Flaw = rules.ProblemOddIdentifier
+	}
+
+	if !isParsed && statement.HasUnderivableLowerVersions(r.Name) {
+		r.Flaw = rules.ProblemLowerVersions
+	}
+
+	if len(p.subjectKeys) == 1 {
+		return p.subjectKeys[0].Subject(r.Name), nil
+	}
+
+	for _, k := range p.subjectKeys {
+		r.Subjects = append(r.Subjects, k.Subject(r.Name))
+	}
+
+	oldestSubject := r.Subjects[len(p.subjectKeys)-1]
+	if isParsed && p.authority.Shared.CodeTypes[licence.Type] { // a first event then uses the oldest key
+		slices.Reverse(r.Subjects)
+	}
+
+	return oldestSubject, nil
+}

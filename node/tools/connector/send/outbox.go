@@ -1,0 +1,241 @@
+package send
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/connector/remote"
+	"github.com/hutong-project/hutong/node/tools/connector/report"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// An item is a row whose events wait in an outbox.
+type item struct {
+	decision   rules.Decision
+	row        *rules.Row
+	licenceID  string // lets the node check that a file moves to a higher version; usually empty
+	isHeld     bool   // the event is a hold mark, and the row stays pending
+	isObsolete bool   // the row is forgotten afterwards
+
+	isIncomplete  bool // some events must wait for a heartbeat interval, so the row stays pending
+	isFromBacklog bool // the row is reconciled already, and the event is its listing
+}
+
+func (it *item) staysPending() bool { return it.isHeld || it.isIncomplete }
+
+// An outbox sends the events of one round in batches. The events of one row share a batch.
+type outbox struct {
+	*Sender
+	authority     *remote.Authority
+	view          *state.View
+	writes        *state.Batch
+	addLine       report.LineFunc // needed only for a dry run
+	givesUpIfBusy bool            // see remote.Batch
+	receipt       Receipt
+
+	// The next batch.
+	items          []item
+	events         []statuslog.Event
+	estimatedBytes int // an upper bound on the size of the request
+	versionCount   int // an upper bound on the versions that the node must look up
+}
+
+func (s *Sender) newOutbox(authority *remote.Authority, v *state.View) *outbox {
+	return &outbox{
+		Sender:    s,
+		authority: authority,
+		view:      v,
+		writes:    s.cfg.Store.NewBatch(),
+		receipt:   Receipt{LastBatchNumber: s.cfg.Store.Number},
+	}
+}
+
+// hasRoomFor reports whether the events of an item fit into the next batch.
+func (o *outbox) hasRoomFor(it *item) bool {
+	return len(o.events)+len(it.decision.Events) <= statuslog.MaxEvents &&
+		o.versionCount+it.row.Version < statuslog.MaxEvents &&
+		o.estimatedBytes < statuslog.MaxBatchBytes-16<<10
+}
+
+// enqueue adds the events of an item to the next batch. If that is full, it is sent first.
+func (o *outbox) enqueue(ctx context.Context, it *item) error {
+	if it.decision.Events == nil {
+		return o.storeResult(ctx, it)
+	}
+
+	if !o.hasRoomFor(it) {
+		if err := o.flush(ctx); err != nil {
+			return err
+		}
+	}
+
+	if o.authority.SecondOfficer && it.row.Version > 1 && it.row.LicenceSubjects != nil {
+		it.licenceID = o.view.RelinkIdentifier(it.row)
+		o.estimatedBytes += 20 + len(it.licenceID)
+		o.versionCount += it.row.Version
+	}
+
+	o.items = append(o.items, *it)
+	for _, e := range it.decision.Events {
+		e.SourceStatusCode = rules.StatusCodeForLog(e.SourceStatusCode, o.cfg.SourceName)
+		o.events = append(o.events, e)
+		o.estimatedBytes += 220 + 2*(len(e.Reason)+len(e.SourceStatusCode))
+		if e.Licence != nil || e.Corrects != nil {
+			o.estimatedBytes += 80
+		}
+	}
+
+	return nil
+}
+
+// flush sends the queued events as the next batch. A dry run only lists them.
+func (o *outbox) flush(ctx context.Context) error {
+	if o.view.Err() != nil {
+		return o.view.Err() // a history may be incomplete
+	}
+
+	if len(o.items) == 0 {
+		return nil
+	}
+
+	if o.cfg.IsDryRun {
+		o.reportDryRunEvents()
+	} else if err := o.appendBatch(ctx); err != nil {
+		return err
+	}
+
+	o.sentCount += len(o.events)
+	for i := range o.items {
+		if err := o.storeResult(ctx, &o.items[i]); err != nil {
+			return err
+		}
+	}
+
+	o.items = o.items[:0]
+	o.events = make([]statuslog.Event, 0, len(o.events)) // a Signer may keep the old slice
+	o.estimatedBytes = 0
+	o.versionCount = 0
+	return nil
+}
+
+func (o *outbox) appendBatch(ctx context.Context) error {
+	number := o.receipt.LastBatchNumber + 1
+	err := o.cfg.Session.Append(ctx, &remote.Batch{
+		Number:        number,
+		Events:        o.events,
+		Request:       func() api.Events { return o.newEventsRequest(number) },
+		GivesUpIfBusy: o.givesUpIfBusy,
+	})
+	if err != nil {
+		return err
+	}
+
+	o.receipt.LastBatchNumber = number
+	o.receipt.EventCount += len(o.events)
+	return nil
+}
+
+func (o *outbox) newEventsRequest(number uint64) api.Events {
+	// With several subject keys, only its digest lets the node find a file's earlier affirmations, and
+	// so see that the file is not leaving a revoked licence.
+	needsDigests := o.authority.SecondOfficer && len(o.view.SubjectKeys) > 1
+
+	events := make([]api.Event, 0, len(o.events))
+	for i := range o.items {
+		for _, e := range o.items[i].decision.Events {
+			event := api.EventFromLog(&o.events[len(events)])
+			if needsDigests && e.Kind == statuslog.KindAffirmation {
+				event.Subject = nil
+				event.File = o.items[i].row.RangeDigest
+			}
+
+			if e.Licence != nil && slices.Contains(o.items[i].row.LicenceSubjects, *e.Licence) {
+				event.Identifier = o.items[i].licenceID
+			}
+
+			events = append(events, event)
+		}
+	}
+
+	return api.Events{Authority: o.authority.Authority, Number: number, Events: events}
+}
+
+// reportDryRunEvents counts the queued events by status, and adds them to the report. A valid row whose expiry date
+// has passed is shown as expired, so that the totals match the authority's own.
+func (o *outbox) reportDryRunEvents() {
+	if o.sentByStatus == nil {
+		o.sentByStatus = map[string]int{}
+	}
+
+	now := trust.TimeOf(time.Now())
+	for i := range o.items {
+		row := o.items[i].row
+		for _, e := range o.items[i].decision.Events {
+			status := e.Status
+			expiresAt := cmp.Or(e.Expires, row.ExpiresAt)
+			if status == statuslog.StatusValid && !expiresAt.IsZero() && expiresAt < now {
+				status = statuslog.StatusExpired
+			}
+
+			o.addLine(&rules.Row{Name: row.Name, Status: status}, 0)
+			o.sentByStatus[status.String()]++
+		}
+	}
+}
+
+// storeResult records that the events of an item, if any, are in the log.
+func (o *outbox) storeResult(ctx context.Context, it *item) error {
+	r := it.row
+	w := o.writes
+	if it.isFromBacklog {
+		w.Delete(state.TableBacklog, r.Key)
+		return w.CommitIfLarge()
+	}
+
+	if it.isHeld || it.decision.AgreesOnAdverse(r) {
+		r.LastAgreedBatch = o.receipt.LastBatchNumber
+	}
+
+	if it.staysPending() {
+		w.SetRow(state.TablePending, r)
+		return w.CommitIfLarge()
+	}
+
+	w.Delete(state.TablePending, r.Key)
+	if it.isObsolete {
+		w.Delete(state.TableReconciled, r.Key)
+	} else {
+		w.SetRow(state.TableReconciled, r)
+	}
+
+	if it.decision.Problem != 0 {
+		w.SetRow(state.TableProblems, &rules.Row{
+			Key:              r.Key,
+			Name:             r.Name,
+			Status:           r.Status,
+			Flaw:             it.decision.Problem,
+			FirstSeenPass:    r.FirstSeenPass,
+			SpellingChecksum: r.SpellingChecksum,
+			HasBadEffective:  r.HasBadEffective,
+			HasBadChanged:    r.HasBadChanged,
+			HasBadExpires:    r.HasBadExpires,
+			HasEmptyName:     r.HasEmptyName,
+			HasLinkedFile:    r.HasLinkedFile,
+		})
+	} else if o.view.LookupRow(state.TableProblems, r.Key) != nil {
+		w.Delete(state.TableProblems, r.Key)
+	}
+
+	if err := errors.Join(o.view.Err(), ctx.Err()); err != nil {
+		return err
+	}
+
+	return w.CommitIfLarge()
+}

@@ -1,0 +1,220 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/review"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Router says whose rows a table has. Each read needs its own.
+type Router interface {
+	// Route returns the code of the authority that a row belongs to, and whether that authority is connected.
+	Route(context.Context, *source.Row) (code string, isConnected bool, _ error)
+	// Check returns an error if a snapshot that has been read completely cannot be used.
+	Check(*Snapshot) error
+}
+
+var errAuthorityColumn = errors.New("the table has the column \"authority\"; connect all its authorities with --profiles, or return only one authority's rows and drop that column")
+
+// A SingleRouter gives every row to the one authority of a table, whose code is empty.
+type SingleRouter struct{}
+
+// Route implements Router.
+func (SingleRouter) Route(_ context.Context, row *source.Row) (code string, isConnected bool, _ error) {
+	if row.HasAuthorityColumn {
+		return "", false, errAuthorityColumn
+	}
+
+	return "", true, nil
+}
+
+// Check implements Router.
+func (SingleRouter) Check(*Snapshot) error { return nil }
+
+// A StrayCount counts rows of a store that belong to no connected authority. Nothing is sent for them.
+type StrayCount struct {
+	// Authority is the code under which the rows are filed. It is empty for all values that are not
+	// credit codes, because a misplaced cell may be personal data.
+	Authority string `json:"authority"`
+	Rows      int    `json:"rows"`
+	Valid     int    `json:"valid"` // the rows that say valid; their licences are not listed
+}
+
+// maxStrayCodes bounds the memory for strays. The rows under additional codes count as having none.
+const maxStrayCodes = 20_000
+
+var (
+	errNoAuthorityColumn = errors.New("the column \"authority\" is missing; with --profiles, each row needs the credit code of its issuing authority (颁发机构代码)")
+
+	// A truncation may remove only a row or two of each authority, which no daily limit would notice.
+	errTruncatedExport = errors.New("the export looks truncated, because it does not end with a line break; export the table again, or add the line break if the file is complete")
+)
+
+// StoreConfig describes the authorities of a store.
+type StoreConfig struct {
+	StatusWords source.StatusWords
+	IsConnected func(code string) bool
+	// IsListed reports whether the trust list has an anchor for an authority.
+	IsListed func(ctx context.Context, code string) (bool, error)
+}
+
+// A StoreRouter divides the rows of a store among its authorities, and counts what only the whole table can show.
+type StoreRouter struct {
+	cfg StoreConfig
+
+	hasAuthorityColumn bool
+	adverseCounts      map[string]*int // by code
+	strays             map[string]StrayCount
+	unmappedWords      map[string]bool // stops growing above source.MaxUnmappedWords
+}
+
+// NewStoreRouter returns a router for one read.
+func NewStoreRouter(cfg StoreConfig) *StoreRouter {
+	return &StoreRouter{
+		cfg:           cfg,
+		adverseCounts: map[string]*int{},
+		strays:        map[string]StrayCount{},
+		unmappedWords: map[string]bool{},
+	}
+}
+
+// Route implements Router.
+func (r *StoreRouter) Route(ctx context.Context, row *source.Row) (code string, isConnected bool, err error) {
+	r.hasAuthorityColumn = r.hasAuthorityColumn || row.HasAuthorityColumn
+	word := row.Fields[source.ColumnStatus]
+	status, isKnownStatus := r.cfg.StatusWords.Parse(word)
+	if !isKnownStatus && !r.HasManyUnmappedWords() {
+		r.unmappedWords[word] = true
+	}
+
+	if code, err = r.findOwner(ctx, row); err != nil {
+		return "", false, err
+	}
+
+	if !r.cfg.IsConnected(code) {
+		r.countStray(code, isKnownStatus && status == statuslog.StatusValid && !row.Malformed)
+		return code, false, nil
+	}
+
+	if isKnownStatus && status != statuslog.StatusValid {
+		r.countAdverse(code)
+	}
+
+	return code, true, nil
+}
+
+// Check implements Router.
+func (r *StoreRouter) Check(s *Snapshot) error {
+	switch {
+	case s.TotalRows == 0:
+		return nil
+	case !r.hasAuthorityColumn:
+		return errNoAuthorityColumn
+	case s.OmitsLineBreak:
+		return errTruncatedExport
+	}
+
+	return nil
+}
+
+// findOwner returns the code of the authority that a row belongs to, which may not be connected.
+//
+// An identifier takes precedence over the column, because only its issuer can report the licence's
+// status, and after a merger the column often names the successor. That holds even if the issuer is not
+// connected. Its row would be of no use to the column's authority.
+func (r *StoreRouter) findOwner(ctx context.Context, row *source.Row) (string, error) {
+	column := strings.ToUpper(sheet.Compact(row.Fields[source.ColumnAuthority]))
+	cell := row.Fields[source.ColumnIdentifier]
+	if column != "" && issuerPart(cell) == column { // as in nearly every row; parsing would not change the result
+		return column, nil
+	}
+
+	licence, _, isParsed := statustable.ParseIdentifier(cell)
+	if !isParsed {
+		return column, nil
+	}
+
+	if r.cfg.IsConnected(licence.Issuer) {
+		return licence.Issuer, nil
+	}
+
+	isListed, err := r.cfg.IsListed(ctx, licence.Issuer)
+	if isListed || column == "" {
+		return licence.Issuer, err
+	}
+
+	return column, err
+}
+
+// issuerPart returns the seventh of a cell's ten parts, which is the issuer if the cell is a 证照标识. It
+// returns "" if the cell has a different number of parts.
+func issuerPart(cell string) string {
+	if strings.Count(cell, ".") != 9 {
+		return ""
+	}
+
+	for range 6 {
+		_, cell, _ = strings.Cut(cell, ".")
+	}
+
+	issuer, _, _ := strings.Cut(cell, ".")
+	return issuer
+}
+
+func (r *StoreRouter) countStray(code string, isValid bool) {
+	_, isCounted := r.strays[code]
+	if !isCounted && (len(r.strays) >= maxStrayCodes || !isSafeToQuote(code)) {
+		code = ""
+	}
+
+	count := r.strays[code]
+	count.Authority = code
+	count.Rows++
+	if isValid {
+		count.Valid++
+	}
+
+	r.strays[code] = count
+}
+
+// isSafeToQuote reports whether a cell is certainly a credit code. Some identity numbers pass for one.
+func isSafeToQuote(code string) bool {
+	_, err := identifier.ParseCitizenNumber(code)
+	return err != nil && review.IsCreditCode(code)
+}
+
+func (r *StoreRouter) countAdverse(code string) {
+	if r.adverseCounts[code] == nil {
+		r.adverseCounts[strings.Clone(code)] = new(0) // code may point into a large buffer
+	}
+
+	*r.adverseCounts[code]++
+}
+
+// AdverseCount returns how many rows of a connected authority have a known status other than valid.
+func (r *StoreRouter) AdverseCount(code string) int { return *cmp.Or(r.adverseCounts[code], new(0)) }
+
+// Strays returns the counts of the rows that belong to no connected authority, sorted by code.
+func (r *StoreRouter) Strays() []StrayCount {
+	var strays []StrayCount
+	for _, code := range slices.Sorted(maps.Keys(r.strays)) {
+		strays = append(strays, r.strays[code])
+	}
+
+	return strays
+}
+
+// HasManyUnmappedWords reports whether the column status is probably the wrong column.
+func (r *StoreRouter) HasManyUnmappedWords() bool {
+	return len(r.unmappedWords) > source.MaxUnmappedWords
+}
