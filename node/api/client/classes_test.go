@@ -25,7 +25,7 @@ var callsByClass = map[string]string{
 	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals HeldChanges CRLs AuthorityProfile Preview Consents " +
 		"Refusals Page List Find History FileHistory DraftAffirmation LookupRanges LookupLicences SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
 		"PushBatch PushBatchAndWait PushEvents PushEventsOnce PushEventsAndWait PushNumberedEvents ImportCRL PublishNationalList PublishTrustList PublishFirstTrustList FetchCRLs PushHeartbeat " +
-		"PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
+		"PushSignedHeartbeat PushSummary Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready FetchRaw Addresses Federation Country CountryMember Members Upgrade UsageRecordsState LossReport AcknowledgeLoss " +
 		"Tasks EnrolmentTasks ExpiringCertificates FirstHeartbeats Snapshot Export AuditCheckpoint ConsoleSignInCode",

@@ -1,0 +1,19 @@
+package client
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/node/api"
+)
+
+// PushSummary replaces the summary of one source of the token's authority. It needs no leader, and a
+// retry is safe.
+func (c *Client) PushSummary(ctx context.Context, token string, summary api.SourceSummary) error {
+	_, err := call[api.SummaryReceipt](ctx, c, request{
+		path:     "/v1/authority/summaries",
+		token:    token,
+		jsonBody: summary,
+		retry:    retryIdempotent,
+	})
+	return err
+}
