@@ -41,6 +41,7 @@ type ActivityEntry struct {
 // HeldChanges describes the mass changes that the calling authority's connectors are holding.
 type HeldChanges struct {
 	// the number of licences and files that are indeterminate until a person confirms their change or
-	// repairs their rows, up to 100,000; it excludes those that were not valid before the change
+	// repairs their rows, according to the connectors' latest summaries; it excludes those that were
+	// not valid before the change
 	Count int `json:"count"`
 }

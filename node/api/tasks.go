@@ -68,6 +68,7 @@ type AuthorityDetail struct {
 	// the authority's tokens and sign-in certificates; accounts at an identity provider are unknown
 	Accounts []AuthorityAccount `json:"accounts"`
 	Refusals Refusals           `json:"refusals"`
+	Gaps     GapReport          `json:"gaps,omitzero"`
 }
 
 // An AuthorityCertificate describes one anchor of an authority.

@@ -19,7 +19,7 @@ func (s *service) handleOfficerTasks(c *route.Call) error {
 	view, province := s.localProvince()
 	s.checkOwnStanding(&r, view, authority)
 	if province.List != nil {
-		s.checkSources(&r, c, view, authority)
+		s.checkSources(&r, view, authority)
 		r.checkOwnCertificates(expiringCertificates(province.List, authority, now), now)
 	}
 
@@ -83,20 +83,10 @@ func (s *service) checkObjections(r *report, authority string, now trust.Time) {
 
 // checkSources adds the tasks about the connectors of a local authority. The province must have a
 // trust list.
-func (s *service) checkSources(r *report, c *route.Call, view *registry.View, authority string) {
+func (s *service) checkSources(r *report, view *registry.View, authority string) {
 	province := view.Provinces[view.LocalProvince]
 	r.checkHeartbeats(view.HeartbeatState(province, authority).Overdue, view.SourceStates(province, authority))
-
-	heldCount, err := s.cfg.CountHeld(c.R, authority)
-	if err != nil {
-		r.tasks = append(r.tasks, Unknown("cannot determine whether changes are waiting for confirmation"))
-	} else if heldCount > 0 {
-		symptom := fmt.Sprintf("licences and files waiting for confirmation: %d", heldCount)
-		r.addTask(LevelProblem, "held", symptom, advice{
-			WhoAuthority,
-			"Unusually many rows of the table have changed, so these are indeterminate. Ask the engineer to read the connector's report, and then to repair the table or run `hutong issuer confirm`.",
-		})
-	}
+	r.checkAuthorityGaps(s.cfg.Summaries.Authority(view, authority))
 }
 
 func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState) {
@@ -173,6 +163,7 @@ func (s *service) handleAuthority(c *route.Call) error {
 	detail.CRLs = selectCRLs(s.readCRLs(c.R.Context(), &r).Partitions, isOwnAnchor)
 	detail.Interval = view.HeartbeatState(province, authority).Interval
 	detail.Sources = view.SourceStates(province, authority)
+	detail.Gaps = s.describeAuthorityGaps(view, authority, 1)
 	detail.Accounts = s.accountsOf(authority)
 	detail.Refusals = s.refusalsOf(c.R.Context(), authority)
 
@@ -189,7 +180,7 @@ func (s *service) handleAuthority(c *route.Call) error {
 	problems := s.problemsOfAuthority(authority)
 	problems.omitRefused(anchorsToCorrect)
 	r.checkAnchors(problems, operatorAnchorAdvice)
-	s.checkSources(&r, c, view, authority)
+	s.checkSources(&r, view, authority)
 	r.checkCRLs(api.CRLs{Partitions: detail.CRLs, UncheckedAnchors: len(detail.UncheckedAnchors)})
 	r.checkExpiring(expiringCertificates(province.List, authority, now), now)
 	r.checkRefusals(detail.Refusals)

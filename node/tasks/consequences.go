@@ -5,6 +5,7 @@ const (
 	consequenceNoChanges     = "Statuses cannot be changed, and the province's data soon becomes stale."
 	consequenceNotAccepted   = "Other provinces cannot confirm this province's licences."
 	consequenceIndeterminate = "The affected licences are indeterminate."
+	consequenceTurnedAway    = "Their holders will be turned away, although the table says that the licences are valid."
 	consequenceNonePasses    = "None of the authority's licences passes verification."
 	consequenceNoCluster     = "Once the certificate expires, the nodes cannot connect to each other."
 	consequenceNoClients     = "Once the certificate expires, connections to this server fail."
@@ -53,6 +54,10 @@ var consequences = map[string]string{
 	kindUnknown:   "This list may be incomplete.",
 	kindInquiry:   "If these licences are genuine, their holders will go on being turned away.",
 	kindRefusals:  "If these licences are genuine, their holders will go on being turned away.",
+
+	kindTypes:  consequenceTurnedAway,
+	kindRows:   consequenceTurnedAway,
+	kindStrays: consequenceTurnedAway,
 
 	kindRevoked:         "New licences under these anchors are turned away. Unless the end was orderly, so are earlier ones.",
 	kindAnchorSuspended: "Licences that are issued during a suspension are indeterminate.",

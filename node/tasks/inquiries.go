@@ -12,18 +12,19 @@ const kindInquiry = "inquiry"
 
 // The remedies suit both the operator and an officer.
 var inquiries = []struct {
-	reason verdict.Code
-	advice advice
+	reason        verdict.Code
+	symptomFormat string
+	advice        advice
 }{
-	{verdict.KeyInDoubt.Reason().Code, advice{
+	{verdict.KeyInDoubt.Reason().Code, "authorities whose licences were turned away in the last 7 days because their key is in doubt: %d", advice{
 		WhoAuthority,
 		"Unless the cause is known, the authority checks whether a seal was lost or a certificate revoked, and sends its latest certificates to the operator. `hutong province enrol` then names the next step. After a revocation without a reason, the authority restores its earlier licences by affirming its archive. Do not enrol anything because of this count.",
 	}},
-	{verdict.FileStatusNotStated.Reason().Code, advice{
+	{verdict.FileStatusNotStated.Reason().Code, "authorities whose files were turned away in the last 7 days because they are not affirmed: %d", advice{
 		WhoAuthority,
 		"The authority affirms the files in its own archive. Never affirm a file from a counter.",
 	}},
-	{reasonHeld, advice{
+	{verdict.CredentialStatusOther.Reason().Code, "authorities whose licences were turned away in the last 7 days because their status is unclear: %d", advice{
 		WhoAuthority,
 		"The authority's engineer reads the connector's report, and repairs missing rows and unknown status words. Without a connector, an officer affirms the licences in the authority's own archive, with their expiry dates.",
 	}},
@@ -41,9 +42,7 @@ func (r *report) checkInquiries(refusals api.Refusals) {
 
 	for _, inquiry := range inquiries {
 		if count := authorityCounts[inquiry.reason]; count > 0 {
-			symptom := fmt.Sprintf("authorities whose licences were turned away as %s in the last 7 days: %d",
-				inquiry.reason, count)
-			r.addTask(LevelRoutine, kindInquiry, symptom, inquiry.advice)
+			r.addTask(LevelRoutine, kindInquiry, fmt.Sprintf(inquiry.symptomFormat, count), inquiry.advice)
 		}
 	}
 }

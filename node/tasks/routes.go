@@ -3,13 +3,13 @@ package tasks
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing/summaries"
 	"github.com/hutong-project/hutong/node/query/queries/home"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -23,14 +23,20 @@ type Node interface {
 	ReadinessFailures() string
 }
 
+// Summaries compares the connectors' summaries with a view's trust list. summaries.Service
+// implements it.
+type Summaries interface {
+	Province(*registry.View) summaries.Tally
+	Authority(view *registry.View, authority string) summaries.Tally
+}
+
 // Config holds the other features from which tasks are derived. All fields are required.
 type Config struct {
 	Node Node
 	CRLs func(context.Context) (api.CRLs, error)
 	// Refusals returns the counts of this node alone.
-	Refusals func() (api.Refusals, error)
-	// CountHeld returns api.HeldChanges.Count for an authority.
-	CountHeld func(r *http.Request, authority string) (int, error)
+	Refusals  func() (api.Refusals, error)
+	Summaries Summaries
 	// UncheckedAnchors returns the IDs of the anchors whose CRL is not checked, in a new slice.
 	UncheckedAnchors func() ([]string, error)
 	// PendingObjections counts the objections that an authority must decide.
@@ -49,9 +55,6 @@ type service struct {
 	refusalsReadAt     time.Time
 	refusalsListNumber uint64 // a new trust list may resolve refusals
 
-	holdsTurn  chan struct{}        // whoever has filled it owns holdCounts
-	holdCounts map[string]holdCount // by authority
-
 	latestScan   atomic.Pointer[scanResult] // never nil
 	scanRequests chan struct{}
 }
@@ -61,8 +64,6 @@ func Feature(cfg Config) feature.Feature {
 	s := &service{
 		cfg:          cfg,
 		refusalsTurn: make(chan struct{}, 1),
-		holdsTurn:    make(chan struct{}, 1),
-		holdCounts:   map[string]holdCount{},
 		scanRequests: make(chan struct{}, 1),
 	}
 	s.latestScan.Store(&scanResult{replaced: make(chan struct{})})
@@ -133,6 +134,18 @@ func (s *service) routes() []route.Route {
 			Response:      api.Refusals{},
 		},
 		{
+			Pattern:            "GET /v1/gaps",
+			Policy:             route.AuthorityOrOperator,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             s.handleGaps,
+			SummaryZH:          "现行有效但将无法通过核验的证照数量",
+			SummaryEN:          "How many licences in force would be turned away, and why",
+			RequiredToken:      "authority or operator",
+			AllowedQueryParams: "limit",
+			Response:           api.GapReport{},
+		},
+		{
 			Pattern:       "GET /v1/authorities/{authority}",
 			Policy:        route.OperatorOnly,
 			Audit:         route.AuditLookup,
@@ -172,7 +185,7 @@ func (s *service) handleTasks(c *route.Call) error {
 	wg.Go(func() { nodeTasks = s.clusterTasks(ctx) })
 	wg.Go(func() { officeTasks = s.limitedOfficeTasks(ctx) })
 	wg.Go(func() { crlReport.checkCRLs(s.readCRLs(ctx, &crlReport)) })
-	s.checkEnrolment(&enrolmentReport, c.R)
+	s.checkEnrolment(ctx, &enrolmentReport)
 	wg.Wait()
 
 	tasks := slices.Concat(nodeTasks, officeTasks, crlReport.tasks, enrolmentReport.tasks)
@@ -191,13 +204,12 @@ func (s *service) readCRLs(ctx context.Context, r *report) api.CRLs {
 
 func (s *service) handleEnrolmentTasks(c *route.Call) error {
 	r := report{isPublic: true}
-	s.checkEnrolment(&r, c.R)
+	s.checkEnrolment(c.R.Context(), &r)
 	return c.WriteJSON(api.TaskList{Now: s.host.Now(), Tasks: toActions(r.tasks)})
 }
 
-func (s *service) checkEnrolment(r *report, request *http.Request) {
-	ctx := request.Context()
-	_, province := s.localProvince()
+func (s *service) checkEnrolment(ctx context.Context, r *report) {
+	view, province := s.localProvince()
 	now := s.host.Now()
 	r.checkExpiring(expiringCertificates(province.List, "", now), now)
 	r.checkAnchors(s.problemsOfProvince(ctx), operatorAnchorAdvice)
@@ -205,9 +217,8 @@ func (s *service) checkEnrolment(r *report, request *http.Request) {
 		r.checkAdmittedPeers(province.Entry.Peers, province.List.Peers)
 	}
 
-	refusals := s.clusterRefusals(ctx)
-	r.checkRefusals(refusals)
-	s.checkHolds(r, request, refusals, province.LastBatchNumbers)
+	r.checkProvinceGaps(s.cfg.Summaries.Province(view), province.List)
+	r.checkRefusals(s.clusterRefusals(ctx))
 }
 
 func (s *service) handleExpiring(c *route.Call) error {

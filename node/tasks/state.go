@@ -262,7 +262,7 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 			r.addTask(
 				LevelProblem,
 				"anchor",
-				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", province, anchor.ID, anchor.Code, anchor.Detail),
+				fmt.Sprintf("%s: anchor %s is rejected: %s", province, anchor.ID, anchor.Detail),
 				advice{
 					WhoListSigners,
 					"Ask the coordinator to restore the grant, or to admit the signer or its CA. Then enrol the signer again with `hutong province enrol`.",
@@ -272,7 +272,7 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 			r.addTask(
 				LevelProblem,
 				"anchor",
-				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", province, anchor.ID, anchor.Code, anchor.Detail),
+				fmt.Sprintf("%s: anchor %s is rejected: %s", province, anchor.ID, anchor.Detail),
 				advice{
 					WhoListSigners,
 					"Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor.",

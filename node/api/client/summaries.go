@@ -17,3 +17,9 @@ func (c *Client) PushSummary(ctx context.Context, token string, summary api.Sour
 	})
 	return err
 }
+
+// Gaps returns how many licences in force would be turned away. An operator's token gives the
+// report on all authorities, and an authority's token gives only its own.
+func (c *Client) Gaps(ctx context.Context, token string) (api.GapReport, error) {
+	return call[api.GapReport](ctx, c, request{path: "/v1/gaps", token: token, retry: retryReadOnly})
+}

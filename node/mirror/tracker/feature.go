@@ -3,16 +3,16 @@ package tracker
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/reports"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 )
 
 // callMirrorReports asks another node for the reports of the mirrors.
-const callMirrorReports = "mirrors"
+const callMirrorReports = "mirror-reports"
 
 // FeatureConfig names the other features that are needed to serve the mirrors.
 type FeatureConfig struct {
@@ -29,35 +29,30 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "reading the reports of the mirrors",
 		Open: func(host *feature.Host) error {
-			t.open(Config{
-				ReportsFile:        filepath.Join(host.Config.DataDir, "mirrors.json"),
-				AdmittedMirrors:    host.Tokens.Mirrors,
-				View:               host.PublishedRegistry.View,
-				Now:                host.Now,
-				Logger:             host.Log,
-				Registry:           host.Registry,
-				FetchMemberReports: func(ctx context.Context) [][]byte { return fetchMemberReports(ctx, host.Members) },
-				SyncInterval:       min(time.Duration(host.Config.Federation.ExchangeInterval), 5*time.Second),
+			cfg := Config{
+				AdmittedMirrors: host.Tokens.Mirrors,
+				View:            host.PublishedRegistry.View,
+				Registry:        host.Registry,
+				Now:             host.Now,
+			}
+			t.open(cfg, reports.Config[storedReport]{
+				File:         filepath.Join(host.Config.DataDir, "mirrors.json"),
+				Members:      reports.ClusterCall{Members: host.Members, Kind: callMirrorReports},
+				SyncInterval: reports.SyncInterval(host),
+				Logger:       host.Log,
 			})
 			return host.Metrics.Register(t)
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
 		Calls: []feature.CallHandler{
-			feature.NewCallHandler(
-				callMirrorReports,
-				func(context.Context, bool) ([]byte, error) { return t.Marshal() },
-			),
+			feature.NewCallHandler(callMirrorReports, func(_ context.Context, c reports.Cursor) (reports.Page, error) {
+				return t.reports.PageAfter(c)
+			}),
 		},
-		Run: t.Run,
+		Run: func(ctx context.Context) error { return t.reports.Run(ctx) },
+		Close: func() error {
+			t.reports.Save()
+			return nil
+		},
 	}
-}
-
-func fetchMemberReports(ctx context.Context, members feature.Members) (allReports [][]byte) {
-	feature.CallAllMembers(ctx, members, callMirrorReports, true, func(_ string, reports []byte, err error) {
-		if err == nil { // after an error, the next round tries again
-			allReports = append(allReports, reports)
-		}
-	})
-
-	return allReports
 }

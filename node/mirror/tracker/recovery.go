@@ -80,11 +80,8 @@ func logWithStagedLeaves(p *registry.Province) registry.LogInfo {
 func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
 	progress := recoveryProgress(view)
 	mirrors := t.cfg.AdmittedMirrors()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
 	for _, mirror := range mirrors {
-		lastReport := t.reportsByName[mirror.Name]
+		lastReport, _ := t.reports.Lookup(mirror.Name)
 		if lastReport.Recovery != view.Recovery.StartedAt ||
 			lastReport.NationalList > progress.NationalList ||
 			progress.NeedsHead(lastReport.Own) ||

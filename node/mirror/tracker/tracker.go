@@ -12,18 +12,12 @@
 package tracker
 
 import (
-	"context"
-	"encoding/json"
-	"log/slog"
-	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/reports"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -41,24 +35,16 @@ const (
 
 // Config configures a Tracker.
 type Config struct {
-	ReportsFile     string                    // keeps the last reports
 	AdmittedMirrors func() []access.Principal // ordered by name
 	View            func() *registry.View
 	Registry        Registry
-	// FetchMemberReports returns the result of Marshal from each of the other members that
-	// responds.
-	FetchMemberReports func(context.Context) [][]byte
-	SyncInterval       time.Duration // between calls of FetchMemberReports
-	Now                func() trust.Time
-	Logger             *slog.Logger
+	Now             func() trust.Time
 }
 
 // A Tracker holds the last report of each mirror. It is safe for concurrent use.
 type Tracker struct {
-	cfg Config
-
-	mu            sync.Mutex
-	reportsByName map[string]storedReport
+	cfg     Config
+	reports *reports.Store[storedReport] // by the mirror's name
 }
 
 // A storedReport is what a node keeps of an api.MirrorReport.
@@ -72,26 +58,28 @@ type storedReport struct {
 	Own          api.MirrorHead `json:",omitzero"` // the mirror's head of the node's province
 }
 
-// isNewerThan reports whether this report is later than other. The settings number breaks ties,
+// IsNewerThan reports whether this report is later than other. The settings number breaks ties,
 // because a mirror that has adopted new settings reports twice in one second.
-func (r storedReport) isNewerThan(other storedReport) bool {
+func (r storedReport) IsNewerThan(other storedReport) bool {
 	return r.LastContact > other.LastContact ||
 		(r.LastContact == other.LastContact && r.Settings.Number > other.Settings.Number)
 }
 
-// Open reads the reports in cfg.File. A missing or corrupt file is treated as empty.
-func Open(cfg Config) *Tracker {
-	t := new(Tracker)
-	t.open(cfg)
-	return t
-}
+// ReceivedAt implements reports.Report.
+func (r storedReport) ReceivedAt() trust.Time { return r.LastContact }
 
-func (t *Tracker) open(cfg Config) {
+// IsWellFormed implements reports.Report.
+func (r storedReport) IsWellFormed() bool { return !r.LastContact.IsZero() }
+
+// open completes storeCfg, which says where the reports are saved and copied from.
+func (t *Tracker) open(cfg Config, storeCfg reports.Config[storedReport]) {
 	t.cfg = cfg
-	t.reportsByName = map[string]storedReport{}
-	if data, err := os.ReadFile(cfg.ReportsFile); err == nil {
-		t.mergeReports(data)
+	storeCfg.Now = cfg.Now
+	storeCfg.MinSavePause = saveInterval
+	storeCfg.IsObsolete = func(name string, _ storedReport) bool {
+		return !slices.ContainsFunc(cfg.AdmittedMirrors(), func(p access.Principal) bool { return p.Name == name })
 	}
+	t.reports = reports.Open(storeCfg)
 }
 
 // RecordReport stores a report from the named mirror.
@@ -118,10 +106,7 @@ func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
 		}
 	}
 
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	t.reportsByName[name] = stored
+	t.reports.Put(name, stored)
 }
 
 // HeadSummaries returns summaries of the admitted provinces' heads in a view.
@@ -176,11 +161,8 @@ func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSec
 func (t *Tracker) MirrorStates() (states []api.AdmittedMirror) {
 	mirrors := t.cfg.AdmittedMirrors()
 	now := t.cfg.Now()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
 	for _, mirror := range mirrors {
-		report, hasReported := t.reportsByName[mirror.Name]
+		report, hasReported := t.reports.Lookup(mirror.Name)
 		report.Name = mirror.Name
 		report.Region = mirror.Region
 		switch {
@@ -204,83 +186,15 @@ func (t *Tracker) MirrorStates() (states []api.AdmittedMirror) {
 // name.
 func (t *Tracker) MirrorSettings() (peers []api.SettingsPeer) {
 	mirrors := t.cfg.AdmittedMirrors()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
 	for _, mirror := range mirrors {
+		report, _ := t.reports.Lookup(mirror.Name)
 		peers = append(peers, api.SettingsPeer{
 			Name:        mirror.Name,
 			Mirror:      true,
-			LastContact: t.reportsByName[mirror.Name].LastContact,
-			Has:         t.reportsByName[mirror.Name].Settings,
+			LastContact: report.LastContact,
+			Has:         report.Settings,
 		})
 	}
 
 	return peers
-}
-
-// Marshal returns the reports for another member or the file. They are JSON, so that nodes of
-// different versions can read them.
-func (t *Tracker) Marshal() ([]byte, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return json.Marshal(t.reportsByName)
-}
-
-// mergeReports keeps the newer report of each admitted mirror, and forgets all other reports. It
-// ignores a report stamped by a clock that is ahead, which would hide later reports.
-func (t *Tracker) mergeReports(data []byte) {
-	var incomingReports map[string]storedReport
-	if json.Unmarshal(data, &incomingReports) != nil {
-		return
-	}
-
-	mirrors := t.cfg.AdmittedMirrors()
-	maxContactTime := t.cfg.Now() + maxLagSeconds
-	mergedReports := map[string]storedReport{}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	for _, mirror := range mirrors {
-		for _, report := range []storedReport{t.reportsByName[mirror.Name], incomingReports[mirror.Name]} {
-			if report.isNewerThan(mergedReports[mirror.Name]) && report.LastContact <= maxContactTime {
-				mergedReports[mirror.Name] = report
-			}
-		}
-	}
-
-	t.reportsByName = mergedReports
-}
-
-// Run copies the reports of the other members and saves them, until ctx is done. Without mirrors it
-// does neither.
-func (t *Tracker) Run(ctx context.Context) error {
-	savedAt := time.Now()
-	return feature.Poll(ctx, t.cfg.SyncInterval, func(ctx context.Context) bool {
-		if len(t.cfg.AdmittedMirrors()) == 0 {
-			return true
-		}
-
-		for _, data := range t.cfg.FetchMemberReports(ctx) {
-			t.mergeReports(data)
-		}
-
-		if time.Since(savedAt) >= saveInterval {
-			savedAt = time.Now()
-			t.saveReports()
-		}
-
-		return true
-	})
-}
-
-func (t *Tracker) saveReports() {
-	data, err := t.Marshal()
-	if err == nil {
-		err = atomicfile.Replace(t.cfg.ReportsFile, data, func(string) error { return nil })
-	}
-
-	if err != nil {
-		t.cfg.Logger.Warn("cannot save the reports of the mirrors", "error", err)
-	}
 }

@@ -3,7 +3,6 @@
 package tracker
 
 import (
-	"context"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/reports"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -51,15 +51,17 @@ func TestLag(t *testing.T) {
 	}
 }
 
-func newConfig(t *testing.T) Config {
-	return Config{
-		ReportsFile:     filepath.Join(t.TempDir(), "mirrors.json"),
-		SyncInterval:    time.Second,
-		Logger:          slog.New(slog.DiscardHandler),
+// openTracker returns a tracker that keeps its reports in dir, and has no other members.
+func openTracker(dir string) *Tracker {
+	cfg := Config{
 		AdmittedMirrors: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },
 		View:            func() *registry.View { return new(registry.View) },
 		Now:             func() trust.Time { return trust.TimeOf(time.Now()) },
 	}
+
+	t := new(Tracker)
+	t.open(cfg, reports.Config[storedReport]{File: filepath.Join(dir, "mirrors.json"), Logger: slog.Default()})
+	return t
 }
 
 func assertMirrorHealth(t *testing.T, tracker *Tracker, want ...api.MirrorHealth) {
@@ -74,34 +76,23 @@ func assertMirrorHealth(t *testing.T, tracker *Tracker, want ...api.MirrorHealth
 	}
 }
 
-// The mirrors suzhou and wuxi are admitted, and their health is listed in that order. The second
-// node fetches suzhou's report, but ignores a report from the future and malformed data.
-func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
+// The mirrors suzhou and wuxi are admitted, and their health is listed in that order.
+func TestSilentMirrorIsKnownAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first := Open(newConfig(t))
-		cfg := newConfig(t)
-		ahead := newConfig(t)
-		ahead.Now = func() trust.Time { return cfg.Now() + 86400 }
-		wrongClock := Open(ahead)
-		wrongClock.RecordReport("wuxi", new(api.MirrorReport))
-		cfg.FetchMemberReports = func(context.Context) [][]byte {
-			return [][]byte{trusttest.Must(first.Marshal()), trusttest.Must(wrongClock.Marshal()), []byte("{")}
-		}
+		dir := t.TempDir()
+		tracker := openTracker(dir)
+		tracker.RecordReport("suzhou", new(api.MirrorReport))
+		assertMirrorHealth(t, tracker, api.MirrorCurrent, api.MirrorNeverReported)
 
-		second := Open(cfg)
-		go func() { _ = second.Run(t.Context()) }()
-
-		first.RecordReport("suzhou", new(api.MirrorReport))
-		time.Sleep(2 * cfg.SyncInterval)
-		assertMirrorHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
+		tracker.reports.Save()
 		time.Sleep(2 * time.Minute) // suzhou sends no more reports
-		assertMirrorHealth(t, second, api.MirrorSilent, api.MirrorNeverReported)
-		assertMirrorHealth(t, Open(cfg), api.MirrorSilent, api.MirrorNeverReported)
+		assertMirrorHealth(t, tracker, api.MirrorSilent, api.MirrorNeverReported)
+		assertMirrorHealth(t, openTracker(dir), api.MirrorSilent, api.MirrorNeverReported)
 	})
 }
 
 func TestMetricsOfRulesAndPageExist(t *testing.T) {
-	tracker := Open(newConfig(t))
+	tracker := openTracker(t.TempDir())
 	all := prometheus.NewRegistry()
 	tracker.RecordReport("suzhou", new(api.MirrorReport))
 	all.MustRegister(tracker)

@@ -17,11 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Service reads the status log for clients. The zero value is ready for Feature.
-type Service struct{ handler *handler }
-
 // Feature serves the feed of status changes (docs/formats/http.md).
-func (service *Service) Feature() feature.Feature {
+func Feature() feature.Feature {
 	var host *feature.Host
 	index := new(authorityIndex)
 
@@ -32,7 +29,7 @@ func (service *Service) Feature() feature.Feature {
 			index.logger = h.Log
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return service.routes(s, index) },
+		Routes: func(s *route.Shared) []route.Route { return routes(s, index) },
 		Run:    func(ctx context.Context) error { return index.run(ctx, host) },
 	}
 }
@@ -62,9 +59,8 @@ func (h *handler) pageRoute() route.Route {
 	}
 }
 
-func (service *Service) routes(s *route.Shared, index *authorityIndex) []route.Route {
-	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index, markTrackers: map[string]markTracker{}}
-	service.handler = h
+func routes(s *route.Shared, index *authorityIndex) []route.Route {
+	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -91,17 +87,6 @@ func (service *Service) routes(s *route.Shared, index *authorityIndex) []route.R
 			AllowedQueryParams: "before",
 			Response:           api.Activity{},
 		},
-		{
-			Pattern:       "GET /v1/authority/held",
-			Policy:        route.AuthorityOnly,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        service.handleHeld,
-			SummaryZH:     "本机关等待确认的变更数量",
-			SummaryEN:     "Count the calling authority's changes that wait for confirmation",
-			RequiredToken: "authority",
-			Response:      api.HeldChanges{},
-		},
 	}
 }
 
@@ -110,8 +95,6 @@ type handler struct {
 	readQueue *limit.FairQueue // all readers share one core, so that they cannot starve verdicts
 	leafIndex *authorityIndex  // nil on a mirror
 	isMirror  bool             // a mirror has no leader to consult
-
-	markTrackers map[string]markTracker // by authority; guarded by readQueue
 }
 
 func (h *handler) handlePage(c *route.Call) error {

@@ -481,9 +481,8 @@ func (f *folderTest) showActivity() {
 }
 
 func (f *folderTest) showHeldChange() {
-	mark := f.connectorEvents(3, "other")
-	mark.Events[0].SourceStatusCode = "sync:unconfirmed"
-	trusttest.Must(f.localNode.Client.PushEvents(f.Context(), f.police.Token, mark))
+	summary := api.SourceSummary{Source: "main", Held: 1}
+	trusttest.Must(0, f.localNode.Client.PushSummary(f.Context(), f.police.Token, summary))
 	goHome(f.page)
 	f.page.WaitForText(".todo", f.localize("1 份证照或文件的变更等待确认", "waiting for confirmation: 1"))
 }

@@ -136,6 +136,57 @@ func TestOperateTransfer(t *testing.T) {
 	refreshUntilShown(p, "tasks-expiring-large", "bureau-0")
 }
 
+// Two authorities report gaps. The name of one would be a formula in a spreadsheet.
+func TestOperateGaps(t *testing.T) {
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+	publishAuthorities(t, f, 1)
+	province := f.Provinces["310000"]
+	province.AddAuthority(trusttest.AuthorityConfig{ID: "formula", Types: []string{"licence"}})
+	province.NewAnchors[len(province.NewAnchors)-1].Name = "=示例第2局"
+	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
+
+	n := f.Nodes()[0]
+	var officerToken string
+	for i, summary := range []api.SourceSummary{
+		{OtherTypes: 39_000, Problems: map[string]int{"bad-time": 65}, Strays: 412},
+		{Types: map[string]int{nodetest.LicenceType: 20_193}, Problems: map[string]int{"bad-time": 1700, "twice": 9}},
+	} {
+		summary.Source = "main"
+		officerToken = browsertest.AddToken(t, n, fmt.Sprint("officer-", i), province.Authorities[i].Code)
+		trusttest.Must(0, n.Client.PushSummary(t.Context(), officerToken, summary))
+	}
+
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "operate.html"), browsertest.PreloadScript(operateEdits))
+	p.SignIn(browsertest.AddToken(t, n, "engineer", browsertest.AsOperator))
+	refreshUntilShown(p, "gaps-overview", "现行有效证照 61,379 份；至少 22,379 份将无法通过核验；未检查印章")
+	p.WaitForText(`[data-kind="rows"]`, "最常见的是：该行的日期缺失或无法识别")
+	p.Eval(`document.querySelector('[data-kind="types"] a').click()`, nil)
+	refreshUntilShown(p, "gaps", "涉及的机关：2 个")
+	p.WaitForText("tbody tr:first-child", "=示例第2局")
+
+	p.Press("English")
+	p.WaitForText(`[data-cause="stray"]`, "this node's operator")
+	p.AssertScreenAccessibleAndErrorFree("gaps-en")
+	p.Eval(`URL.createObjectURL = (blob) => ((window.exported = blob), "#"); 0`, nil)
+	p.Press("Export CSV")
+	p.WaitFor(`!!window.exported`)
+	var csv string
+	p.Eval(`exported.text()`, &csv)
+	for _, want := range []string{"at least 22,379 would be turned away", `"'=示例第2局","21902","21902","20193","1700"`} {
+		if !strings.Contains(csv, want) {
+			t.Errorf("the export does not contain %s:\n%s", want, csv)
+		}
+	}
+
+	p.Press("=示例第2局")
+	refreshUntilShown(p, "gaps-authority-en", nodetest.LicenceType+" (20,193)")
+
+	officer := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
+	officer.SignIn(officerToken)
+	officer.WaitForText(".gap-totals", "21,902")
+	officer.AssertScreenAccessibleAndErrorFree("home-gaps")
+}
+
 func TestOperateExpiringList(t *testing.T) {
 	p, f := openTasks(t)
 	draft := f.Provinces["310000"].DraftList()

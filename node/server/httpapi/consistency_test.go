@@ -180,7 +180,7 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		c.RegistryReader = recoveringReader{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
-			return new(feed.Service).Feature().Routes(f.Shared)
+			return feed.Feature().Routes(f.Shared)
 		}
 	})
 

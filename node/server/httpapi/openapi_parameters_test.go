@@ -46,6 +46,9 @@ var queryDocs = map[string]map[string]queryDoc{
 		"limit":  typed[uint64]("The most authorities to list, from 1 to 200; the default is 200."),
 		"search": typed[string]("Up to 8 words, each of which must occur in the authority's name, code or anchor ID."),
 	},
+	"GET /v1/gaps": {
+		"limit": typed[uint64]("The most authorities to list; the default is 200."),
+	},
 	"GET /v1/credential-types": {
 		"issuers": typed[bool]("Whether to say which members issue each type; the default is true."),
 	},

@@ -84,6 +84,15 @@ func BenchmarkStoreConnector(b *testing.B) {
 // otherwise decide the speed of a connector that makes several requests for each authority.
 func startStoreSite(b *testing.B, authorityCount, rowCount int) *connectorSite {
 	s := startConnectorSite(b, config.Rate{})
+	s.addStoreAuthorities(b, authorityCount)
+	s.syncArgs = []string{writeQuery(b, "SELECT * FROM licences"), "--profiles", s.writeProfiles(b)}
+	s.publishAuthorities(b)
+	s.createTable(b, rowCount)
+	return s
+}
+
+// addStoreAuthorities replaces the site's single authority with many, each with a token.
+func (s *connectorSite) addStoreAuthorities(b *testing.B, authorityCount int) {
 	s.token = ""
 	s.authorities = nil
 	for _, grant := range newGrants("store-", authorityCount) {
@@ -92,10 +101,6 @@ func startStoreSite(b *testing.B, authorityCount, rowCount int) *connectorSite {
 	}
 
 	s.addTokens(b)
-	s.syncArgs = []string{writeQuery(b, "SELECT * FROM licences"), "--profiles", s.writeProfiles(b)}
-	s.publishAuthorities(b)
-	s.createTable(b, rowCount)
-	return s
 }
 
 // addTokens gives each authority a program's token, and publishes them at once.

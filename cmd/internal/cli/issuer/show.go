@@ -33,6 +33,8 @@ type showOutput struct {
 	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
 	Held    int `json:"held,omitzero"`    // see api.HeldChanges
 
+	Gaps api.GapReport `json:"gaps,omitzero"`
+
 	Holds []localHold `json:"holds,omitzero"`
 
 	Refusals []api.RefusalCount `json:"refusals,omitempty"`
@@ -134,7 +136,8 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 
 	if s.nodeClient != nil && s.authorityProfileErr == nil {
 		out.Node = &s.authorityProfile
-		out.Held = s.countHeldChanges(c.Context())
+		out.Gaps = s.fetchGaps(c.Context())
+		out.Held = out.Gaps.Held
 		out.Refusals = s.fetchRefusals(c.Context())
 	}
 
@@ -154,21 +157,17 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 	return cli.Emit(c, out, out.print)
 }
 
-// countHeldChanges only warns about a failure, because the rest of the output needs no leader.
-func (s *sender) countHeldChanges(ctx context.Context) int {
-	if s.authorityProfile.LastBatch == 0 {
-		return 0
-	}
-
-	held, err := s.nodeClient.HeldChanges(ctx, s.token)
+// fetchGaps only warns about a failure, because the rest of the output is useful without the report.
+func (s *sender) fetchGaps(ctx context.Context) api.GapReport {
+	gaps, err := s.nodeClient.Gaps(ctx, s.token)
 	if err != nil {
 		s.notices.Printf("WARNING: %s\n", err)
 	}
 
-	return held.Count
+	return gaps
 }
 
-// fetchRefusals only warns about a failure, like countHeldChanges.
+// fetchRefusals only warns about a failure, like fetchGaps.
 func (s *sender) fetchRefusals(ctx context.Context) []api.RefusalCount {
 	refusals, err := s.nodeClient.Refusals(ctx, s.token)
 	if err != nil || len(refusals.Missing) > 0 {
@@ -207,6 +206,7 @@ func (out showOutput) print(w i18n.Printer) {
 		printSources(w, out.Node)
 	}
 
+	printGaps(w, out.Gaps)
 	if out.Held > 0 {
 		w.Printf("Licences and files that are indeterminate because a mass change is on hold: %d. Read the connector's report.csv, and then repair the table or run `hutong issuer confirm` with the code in the connector's log.\n",
 			out.Held)
@@ -229,6 +229,28 @@ func (out showOutput) print(w i18n.Printer) {
 	if out.Waiting > 0 {
 		w.Printf("Proposals waiting for a second officer: %d. A program's proposals may hold back its heartbeats until they are approved in the console.\n",
 			out.Waiting)
+	}
+}
+
+func printGaps(w i18n.Printer, gaps api.GapReport) {
+	if gaps.Unreported > 0 {
+		w.Printf("Data sources that have not reported which licences would be turned away: %d.\n", gaps.Unreported)
+	}
+
+	if gaps.Oldest.IsZero() {
+		return
+	}
+
+	w.Printf("Licences in force: %d. At least %d would be turned away; seals are not checked.\n",
+		gaps.InForce, gaps.TurnedAway)
+	for _, cause := range gaps.Causes {
+		w.Printf("  %d: %s. Responsible: %s. %s\n", cause.Count, cause.Why, cause.Who, cause.Remedy)
+	}
+
+	for _, own := range gaps.Authorities {
+		for _, code := range slices.Sorted(maps.Keys(own.Types)) {
+			w.Printf("Licences of the type %s, which is not granted: %d.\n", code, own.Types[code])
+		}
 	}
 }
 

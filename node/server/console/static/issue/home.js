@@ -3,9 +3,11 @@
 
 import { sleep } from "../lib/components.js";
 import { $, button, fill, h } from "../lib/dom.js";
+import { ownGapSheet } from "../lib/gaps.js";
 import { refusalSheet } from "../lib/refusals.js";
 import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { t } from "../lib/text.js";
+import { fetchTypeNames } from "../lib/types.js";
 import { recentActivity } from "./activity.js";
 import { isOpen, proposalList } from "./approval.js";
 import { explainError } from "./labels.js";
@@ -15,6 +17,9 @@ import { searchForm } from "./search.js";
 import { loadTasks, worstImpact } from "./standing.js";
 
 const refreshIntervalMs = 10_000;
+
+// The kinds of the tasks whose details are in the report on the licences in force.
+const gapKinds = ["types", "rows"];
 
 /** Shows the Home screen and refreshes it periodically. */
 export async function homeScreen({ page, show, signal }) {
@@ -37,11 +42,13 @@ export async function homeScreen({ page, show, signal }) {
     try {
       const requests = [callAPI("status-proposals"), loadTasks(), refusalsRequest, loadProfile()];
       const [proposals, tasks, refusals] = await Promise.all(requests);
+      const gapSheet = tasks.some(({ kind }) => gapKinds.includes(kind)) && (await loadGapSheet());
       updateIfChanged(headlineArea, headline(tasks, proposals.filter(isOpen).length));
       updateIfChanged(
         taskArea,
         taskSheet(tasks, taskLink),
         proposalList(proposals),
+        gapSheet,
         (refusals?.off || refusals?.counts.length > 0) && refusalSheet(refusals)
       );
     } catch (error) {
@@ -52,6 +59,10 @@ export async function homeScreen({ page, show, signal }) {
     await sleep(refreshIntervalMs);
   }
 }
+
+// Returns null after a failure, because the tasks have the totals too.
+const loadGapSheet = () =>
+  Promise.all([callAPI("gaps"), fetchTypeNames()]).then(([gaps, typeNames]) => ownGapSheet(gaps, typeNames), () => null);
 
 // Leaves unchanged content alone, so that it keeps the focus.
 function updateIfChanged(element, ...children) {

@@ -12,7 +12,7 @@ const impacts = [
     title: t("本机关的证照目前不能通过核验", "Your licences currently do not pass verification"),
   },
   {
-    kinds: ["anchor-suspended", "anchors-withdrawn"],
+    kinds: ["anchor-suspended", "anchors-withdrawn", "types", "rows"],
     title: t("本机关有证照不能通过核验", "Some of your licences do not pass verification"),
   },
   {

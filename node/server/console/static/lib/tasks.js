@@ -34,8 +34,9 @@ export const unknownTask = () => ({
   text: { zh: "节点未能应答，正在重试。", en: "The node could not respond. Retrying…" },
 });
 
-// The node encloses commands in backticks.
-const withCommands = (sentence) => localizedText(sentence).split("`").map((part, i) => (i % 2 ? h("code", part) : part));
+/** Returns the nodes for an api.Sentence whose commands are enclosed in backticks. */
+export const withCommands = (sentence) =>
+  localizedText(sentence).split("`").map((part, i) => (i % 2 ? h("code", part) : part));
 
 function taskRow(task, action) {
   const { who, until, since, nodes } = task;

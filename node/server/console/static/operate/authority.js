@@ -2,6 +2,7 @@
 
 import { createPanel, emptyMessage, headline, muted, sheet, stackTable } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
+import { ownGapSheet } from "../lib/gaps.js";
 import { refusalSheet } from "../lib/refusals.js";
 import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
@@ -90,6 +91,7 @@ export function authorityScreen(code) {
         !isGranted && t("，没有已授权的信任锚", "; no anchor is granted"),
       ]),
       taskSheet(detail.tasks),
+      ownGapSheet(detail.gaps, typeNames),
       certificateSheet(detail, typeNames),
       crlSheet(detail),
       h("div.ops.even", sourceSheet(detail), accountSheet(detail)),

@@ -37,7 +37,7 @@ async function fetchFailedChecks() {
  */
 export async function loadDashboardData() {
   const nodeRequest = api("../v1/node");
-  const [node, localDetail, failedChecks, federation, { nodes: members }, reports, tasks] = await Promise.all([
+  const [node, localDetail, failedChecks, federation, { nodes: members }, reports, tasks, gaps] = await Promise.all([
     nodeRequest,
     // This request fails until a national list names the province.
     nodeRequest.then(({ province }) => callAPI(`country/members/${province}?limit=${maxAuthorityRows}`)).catch(() => null),
@@ -46,6 +46,7 @@ export async function loadDashboardData() {
     callAPI("cluster/members"),
     callAPI("cluster/reports"),
     callAPI("tasks").then((list) => list.tasks, () => [unknownTask()]),
+    callAPI("gaps?limit=0").catch(() => null),
   ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
@@ -57,6 +58,7 @@ export async function loadDashboardData() {
     failedChecks,
     members,
     tasks,
+    gaps,
     now,
     healthyVoters,
     voterCount: voters.length,

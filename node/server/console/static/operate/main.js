@@ -7,6 +7,7 @@ import { formatTime, t } from "../lib/text.js";
 import { authorityScreen } from "./authority.js";
 import { crlScreen } from "./crls.js";
 import { loadDashboardData } from "./data.js";
+import { gapScreen } from "./gaps.js";
 import { membersScreen } from "./members.js";
 import { overviewScreen } from "./overview.js";
 import { provinceScreen } from "./province.js";
@@ -64,6 +65,7 @@ const screens = new Map([
   ["members", () => membersScreen(refresh)],
   ["expiring", expiringScreen],
   ["refusals", refusalScreen],
+  ["gaps", gapScreen],
 ]);
 
 function route() {

@@ -8,6 +8,7 @@ import { iconForTasks, taskSheet } from "../lib/tasks.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { breakdownSheets, checksSheet } from "./checks.js";
 import { authorityLink } from "./components.js";
+import { gapSummary } from "./gaps.js";
 import { memberTable } from "./members.js";
 import { mirrorSheet } from "./mirrors.js";
 import { plotSheet } from "./plots.js";
@@ -166,6 +167,7 @@ export function overviewScreen() {
       element,
       overviewHeadline(data, tasks),
       taskSheet(tasks, taskLink),
+      gapSummary(data.gaps),
       h("div.ops.even", checksSheet(data), localSheet(data)),
       breakdownSheets(data),
       provinceSheet(data),
