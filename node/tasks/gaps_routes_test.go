@@ -140,7 +140,7 @@ func TestSummarySurvivesRestartsAndALostCopy(t *testing.T) {
 			trusttest.Must(0, n.Stop())
 		}
 
-		trusttest.Must(0, os.Remove(filepath.Join(nodes[0].Config.DataDir, "summaries.json")))
+		trusttest.Must(0, os.Remove(filepath.Join(nodes[0].DataDir(), "summaries.json")))
 		for _, n := range nodes {
 			trusttest.Must(0, n.Start())
 		}

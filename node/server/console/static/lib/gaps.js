@@ -34,7 +34,7 @@ function causeRow({ cause, count, why, who, remedy }, highestCount, showsRemedy)
     { "data-cause": cause },
     h("b", localizedText(why)),
     h("b", formatCount(count)),
-    h("progress", { max: highestCount, value: count, "aria-hidden": "true" }),
+    h("progress", { max: highestCount, value: count, "aria-label": localizedText(why) }),
     h("p", t("责任方：", "Responsible: "), localizedText(who), showsRemedy && [t("。", ". "), withCommands(remedy)])
   );
 }
