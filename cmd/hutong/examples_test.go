@@ -21,6 +21,8 @@ var onlyParsed = map[string]string{
 	"issuer sync 1":     "needs a database; TestDatabases starts two",
 	"issuer sync 3":     "likewise; TestPages runs it in docs/operate/connect-store.md",
 	"issuer sync 4":     "needs Oracle; TestJDBC uses other drivers",
+	"issuer sync 5":     "needs a database; TestPages runs it in docs/operate/connect-store.md",
+	"province enrol 4":  "needs a store; testdata/script/store-register.txtar has one",
 	"national set 3":    "needs a federation of format 1; testdata/script/single-signers.txtar has one",
 	"node install 1":    "needs root and the package; deploy/release/test.sh has both",
 	"node install 2":    "likewise",

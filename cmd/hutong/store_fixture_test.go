@@ -38,6 +38,7 @@ type storeFixture struct {
 	t        testing.TB
 	dir      string
 	sealedAt trust.Time
+	ca       ofdtest.Identity
 	signers  map[int]ofdtest.Identity // by authority
 }
 
@@ -51,20 +52,23 @@ func newStoreFixture(t testing.TB, dir string, authorityCount int) *storeFixture
 		signers:  map[int]ofdtest.Identity{},
 	}
 	root := ofdtest.NewRootCA(t, "Test ROOTCA")
-	ca := f.certify(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true})
+	f.ca = f.certify(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true})
 	f.must(keydir.WriteCertificate(f.newPath("state-root.pem"), root.Certificate.Raw))
-	f.must(keydir.WriteCertificate(f.newPath("cas/ca.pem"), ca.Certificate.Raw))
+	f.must(keydir.WriteCertificate(f.newPath("cas/ca.pem"), f.ca.Certificate.Raw))
 
 	lines := []string{"authority"}
+	register := "authority,name\n"
 	for authority := 1; authority <= authorityCount; authority++ {
-		f.signers[authority] = f.certify(ca, certs.Template{
+		f.signers[authority] = f.certify(f.ca, certs.Template{
 			CommonName:       fmt.Sprintf("示例第%d局", authority),
 			OrganizationCode: storeCode(authority),
 		})
 		f.writeFile(fmt.Sprintf("samples/%d.ofd", authority), f.sealOFD(authority, 1))
 		lines = append(lines, storeCode(authority))
+		register += fmt.Sprintf("%s,示例第%d局\n", storeCode(authority), authority)
 	}
 
+	f.writeFile("register.csv", []byte(register))
 	f.writeFile("store.csv", []byte(strings.Join(lines, "\n")+"\n"))
 	return f
 }

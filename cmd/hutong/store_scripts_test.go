@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -27,10 +28,22 @@ const (
 
 // startStore writes the files and starts the database for docs/operate/connect-store.md. Each of 200
 // authorities has 30 licences, of which the second is revoked. A cancelled paper licence belongs to nobody.
+// The first licence of each has its file in the folder store. A platform seals for the last ten authorities.
 func (o *outsideWorld) startStore() {
 	t := o.ts.Value(testKey{}).(testing.TB)
 	const authorityCount = 200
 	f := newStoreFixture(t, o.ts.MkAbs("."), authorityCount)
+	f.must(os.RemoveAll(f.newPath("samples")))
+	platform := f.certify(f.ca, certs.Template{CommonName: "示例市电子证照平台", OrganizationCode: storeCode(999)})
+	o.ts.Setenv("PLATFORM", platform.Certificate.Digest().String())
+	for authority := 1; authority <= authorityCount; authority++ {
+		if authority > authorityCount-10 {
+			f.signers[authority] = platform
+		}
+
+		f.writeFile(fmt.Sprintf("store/%d-1.ofd", authority), f.sealOFD(authority, 1))
+	}
+
 	f.writeFile("revoked.ofd", f.sealOFD(authorityCount, 2))
 
 	var rows []storeRow
@@ -48,6 +61,7 @@ func (o *outsideWorld) startStore() {
 	o.store = servers.StartForTest(t, servers.StartPostgreSQL)
 	createStoreTable(t, o.store, rows)
 	execSQL(t, o.store, "INSERT INTO licences (id, zt) VALUES ('paper', '注销')")
+	execSQL(t, o.store, "UPDATE licences SET path = 'store/' || id || '.ofd' WHERE id LIKE '%-1'")
 	f.writeFile("database.url", []byte(o.store.Address))
 }
 

@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -99,7 +101,8 @@ func TestSummaryFollowsItsSource(t *testing.T) {
 		n := f.Nodes()[0]
 		police := f.Provinces[home].Authorities[0]
 		draft := f.Provinces[home].DraftList()
-		draft.Anchors[0].StatusCoverage.Interval = 3600
+		i := slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == police.ID })
+		draft.Anchors[i].StatusCoverage.Interval = 3600
 		trusttest.Must(0, f.Publish(ctx, draft))
 		sendHeartbeat := func(source string, action statuslog.SourceAction) {
 			profile := trusttest.Must(n.Client.AuthorityProfile(ctx, police.Token))

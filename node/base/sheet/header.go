@@ -20,7 +20,7 @@ var ErrInvalidHeader = errors.New("the headings must name each column exactly on
 // A Column has a name in each language. A heading may be either name.
 type Column struct {
 	NameEN, NameZH string
-	Alias          string       // an additional name; may be empty
+	Alias          string       // additional names, separated by |; may be empty
 	Field          fields.Field // if the column is a field of a licence, all names of that field are accepted
 	Optional       bool         // if the column is absent, its cells are empty
 }
@@ -37,7 +37,13 @@ func (c Column) HasName(heading string) bool {
 		return true
 	}
 
-	return key == headingKey(c.NameEN) || key == headingKey(c.NameZH) || key == headingKey(c.Alias)
+	for alias := range strings.SplitSeq(c.Alias, "|") {
+		if key == headingKey(alias) {
+			return true
+		}
+	}
+
+	return key == headingKey(c.NameEN) || key == headingKey(c.NameZH)
 }
 
 // headingKey returns a heading without the characters that join or decorate words. An asterisk marks a required

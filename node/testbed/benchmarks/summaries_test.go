@@ -128,8 +128,10 @@ func (s *summarySite) measure(b *testing.B, pagePaths []string) (costs summaryCo
 	})
 	costs.doctor = medianTime(func() {
 		// The exit code depends on the findings.
-		output, _ := exec.CommandContext(b.Context(), hutongBinary(b), "doctor", "--json", "--node", s.homeNode.URL()).Output()
-		if !bytes.Contains(output, []byte("would be turned away")) {
+		doctor := exec.CommandContext(b.Context(), hutongBinary(b), "doctor", "--node", s.homeNode.URL())
+		doctor.Env = []string{"HUTONG_LANG=en"}
+		output, _ := doctor.CombinedOutput()
+		if !bytes.Contains(output, []byte("licences")) {
 			b.Fatalf("doctor says nothing about the summaries: %s", output)
 		}
 	})

@@ -16,6 +16,8 @@ type Pick struct {
 	Entry *Row
 	// IsNamed is true if the answer had the entry's number or fingerprint, and not only Proposed.
 	IsNamed bool
+	// IsPlatform is true if the answer had the entry's fingerprint, and its authority is in the register.
+	IsPlatform bool
 	// Code and Name replace the authority of a row for which HasOpenAuthority is true, unless they are
 	// empty.
 	Code, Name string
@@ -36,16 +38,27 @@ type Choice struct {
 	isPicked     map[*Row]bool
 }
 
-// Choose returns the choice that consists of picks, which may be empty. It does not change the menu.
+// Choose returns the choice that consists of picks, which may be empty, and of what the register
+// chooses. It does not change the menu.
 func (m *Menu) Choose(picks []Pick) *Choice {
 	c := &Choice{menu: m, rowsByNumber: map[int]*Row{}, isPicked: map[*Row]bool{}}
 	rowsByAnchor := map[renewalID]*Row{}
 	for _, pick := range picks {
-		c.addPick(pick, rowsByAnchor)
+		c.isPicked[c.addPick(pick, rowsByAnchor)] = true
+	}
+
+	for _, entry := range m.Registered {
+		if c.rowsByNumber[entry.Number] == nil {
+			c.addPick(Pick{Entry: entry}, rowsByAnchor)
+		}
 	}
 
 	for _, pick := range picks {
 		c.addNeededRows(pick.Entry, pick.IsNamed)
+	}
+
+	for _, entry := range m.Registered {
+		c.addNeededRows(entry, false)
 	}
 
 	for _, renewal := range m.Routine {
@@ -62,15 +75,17 @@ func copyForImport(original *Row) *Row {
 	return &row
 }
 
-// addPick adds the row of a pick. A certificate appears twice in the menu if only some of its samples
-// name the authority. The first row then gains the grants of the second.
-func (c *Choice) addPick(pick Pick, rowsByAnchor map[renewalID]*Row) {
+// addPick adds and returns the row of a pick. A certificate appears twice in the menu if only some of its
+// samples name the authority. The first row then gains the grants of the second.
+func (c *Choice) addPick(pick Pick, rowsByAnchor map[renewalID]*Row) *Row {
 	row := copyForImport(pick.Entry)
+	row.IsPlatform = pick.IsPlatform
 	row.Name = cmp.Or(pick.Name, row.Name)
 	if pick.Code != "" {
 		row.Authority = pick.Code
 		row.ID = province.ProposeAnchorID(pick.Code, row.Certificate)
 		row.IsAuthorityConfirmed = true
+		row.IsRegistered = false // the register has vouched for a different authority
 		row.HasProposedTerms = true
 	}
 
@@ -80,14 +95,14 @@ func (c *Choice) addPick(pick Pick, rowsByAnchor map[renewalID]*Row) {
 		rowsByAnchor[anchor] = row
 		c.Rows = append(c.Rows, row)
 		c.rowsByNumber[row.Number] = row
-		c.isPicked[row] = true
-		return
+		return row
 	}
 
 	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 	first.Types = union(first.Types, row.Types)
 	first.Formats = union(first.Formats, row.Formats)
 	c.rowsByNumber[row.Number] = first
+	return first
 }
 
 // addNeededRows adds the CAs and seal makers of a chosen row. A seal maker comes only with a signer

@@ -106,7 +106,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	file := filepath.Join(dir, first.Code+".profile")
 	err = cmp.Or(
 		os.WriteFile(file, []byte("ht_left"), 0o644),
-		w.province.CreateAuthorityProfiles(dir, must(w.province.AuthoritiesWithoutToken(plan)), func(int) {}),
+		w.province.CreateAuthorityProfiles(dir, "", must(w.province.AuthoritiesWithoutToken(plan)), func(int) {}),
 	)
 	if err != nil {
 		t.Fatal(err)
@@ -280,7 +280,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 // contributes nothing.
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
-	survey := must(enrol.SurveyFiles(t.Context(), []string{dir}, ignoreProgress))
+	survey := must(enrol.SurveyFiles(t.Context(), []string{dir}, nil, ignoreProgress))
 	p := newAdmittedProvince(t, ofdtest.NewRootCA(t, "root").Certificate)
 	rows := must(survey.ProposeRows(p, enrol.WithoutLog, now()))
 	tax := must(
@@ -302,7 +302,7 @@ func TestConformanceDiscover(t *testing.T) {
 	}
 
 	tampered := must(
-		enrol.SurveyFiles(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress),
+		enrol.SurveyFiles(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, nil, ignoreProgress),
 	)
 	if tampered.LicenceCount != 0 {
 		t.Error("the tampered invoice counts")

@@ -77,6 +77,7 @@ func (b *rowBuilder) addListedRow(signer *province.ListedSigner) *Row {
 	row.Certificate = signer.Certificate
 	row.copyTermsFrom(signer.Anchor)
 	b.appendRow(row)
+	b.applyRegister(row)
 	return row
 }
 

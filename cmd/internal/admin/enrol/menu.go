@@ -34,6 +34,10 @@ type Menu struct {
 	// pilot, which may have no roots at all. Otherwise such a maker must be named itself.
 	BringsMakersWithoutChain bool
 
+	// Register is that of the survey, or nil. Registered has the entries that it chooses, whatever the answer.
+	Register   *Register
+	Registered []*Row
+
 	settledRows   []*Row // the rows that are not entries
 	allowsNoChain bool
 	issuerNames   map[string]string // of the draft, by credit code
@@ -41,8 +45,8 @@ type Menu struct {
 
 // NewMenu returns the menu for the result of Survey.ProposeRows, and takes ownership of rows. If
 // allowsNoChain is set, an answer may name a signer that has no chain to a national root.
-func NewMenu(draft *province.Draft, rows []*Row, allowsNoChain bool) *Menu {
-	m := &Menu{allowsNoChain: allowsNoChain, issuerNames: map[string]string{}}
+func NewMenu(draft *province.Draft, rows []*Row, register *Register, allowsNoChain bool) *Menu {
+	m := &Menu{Register: register, allowsNoChain: allowsNoChain, issuerNames: map[string]string{}}
 	for i := range draft.Anchors {
 		if anchor := &draft.Anchors[i]; anchor.HasRole(list.RoleIssuer) {
 			m.issuerNames[anchor.Authority] = anchor.Name
@@ -77,6 +81,8 @@ func NewMenu(draft *province.Draft, rows []*Row, allowsNoChain bool) *Menu {
 	for i, row := range m.Entries {
 		row.Number = i + 1
 	}
+
+	m.Registered = selectRegistered(rows)
 
 	return m
 }
@@ -136,6 +142,16 @@ func (r *Row) changesDraft() bool {
 	return len(addedTypes)+len(addedFormats) > 0
 }
 
+// OpenEntries returns the entries that the register does not choose.
+func (m *Menu) OpenEntries() []*Row {
+	isRegistered := map[*Row]bool{}
+	for _, row := range m.Registered {
+		isRegistered[row] = true
+	}
+
+	return slices.DeleteFunc(slices.Clone(m.Entries), func(row *Row) bool { return isRegistered[row] })
+}
+
 // HasProposal reports whether the word Proposed names any entry.
 func (m *Menu) HasProposal() bool {
 	return slices.ContainsFunc(m.Entries, func(row *Row) bool { return row.HasConsent })
@@ -158,12 +174,13 @@ func (m *Menu) OffersNoChain() bool {
 // ListedName returns the name of an authority that has an issuer in the draft, and otherwise "".
 func (m *Menu) ListedName(authority string) string { return m.issuerNames[authority] }
 
-// Find returns the entries that a number, a prefix of a fingerprint or the word Proposed names. So that
-// a command can be repeated, it accepts Proposed without a proposal, and the fingerprint of a row that
+// Find returns the entries that a number, a range such as 3-7, a prefix of a fingerprint or the word
+// Proposed names. So that a command can be repeated,
+// it accepts Proposed without a proposal, and the fingerprint of a row that
 // needs no answer. It fails if name matches nothing, or an entry that cannot be chosen.
 func (m *Menu) Find(name string) ([]*Row, error) {
 	hasFingerprint := func(row *Row) bool {
-		if len(name) < MinFingerprintDigits {
+		if !IsFingerprint(name) {
 			return false
 		}
 
@@ -171,10 +188,12 @@ func (m *Menu) Find(name string) ([]*Row, error) {
 		return len(prefix) >= MinFingerprintDigits && strings.HasPrefix(row.Certificate.Digest().String(), prefix)
 	}
 
+	first, last := m.parseRange(name)
 	var entries []*Row
 	for _, row := range m.Entries {
 		isProposed := name == Proposed && row.HasConsent
-		if !isProposed && name != strconv.Itoa(row.Number) && !hasFingerprint(row) {
+		isInRange := row.Number >= first && row.Number <= last
+		if !isProposed && !isInRange && !hasFingerprint(row) {
 			continue
 		}
 
@@ -190,6 +209,26 @@ func (m *Menu) Find(name string) ([]*Row, error) {
 		return entries, nil
 	}
 
-	return nil, fmt.Errorf("no signer matches %.70q; enter a number from 1 to %d, or at least %d digits of a fingerprint",
+	return nil, fmt.Errorf("no signer matches %.70q; enter a number or a range from 1 to %d, or at least %d digits of a fingerprint",
 		name, len(m.Entries), MinFingerprintDigits)
+}
+
+// IsFingerprint reports whether Find takes name for a fingerprint.
+func IsFingerprint(name string) bool { return len(name) >= MinFingerprintDigits }
+
+// parseRange returns the numbers of the entries that a number or a range names, or zeros.
+func (m *Menu) parseRange(name string) (first, last int) {
+	firstText, lastText, isRange := strings.Cut(name, "-")
+	if !isRange {
+		lastText = firstText
+	}
+
+	first, _ = strconv.Atoi(firstText)
+	last, _ = strconv.Atoi(lastText)
+	isCanonical := firstText == strconv.Itoa(first) && lastText == strconv.Itoa(last)
+	if !isCanonical || first < 1 || last > len(m.Entries) {
+		return 0, 0
+	}
+
+	return first, last
 }

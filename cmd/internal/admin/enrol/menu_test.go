@@ -15,7 +15,7 @@ import (
 
 func (w *renewalWorld) newMenu() *enrol.Menu {
 	_, rows := w.discover()
-	return enrol.NewMenu(&w.province.TrustList.Draft, rows, w.province.NationalEntry().SingleSigners)
+	return enrol.NewMenu(&w.province.TrustList.Draft, rows, nil, w.province.NationalEntry().SingleSigners)
 }
 
 // choose answers the menu with names.

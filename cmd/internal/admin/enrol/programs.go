@@ -17,7 +17,8 @@ import (
 // maxSheetNameBytes lets the signed settings hold settings.MaxAccessEntries tokens from spreadsheets.
 const maxSheetNameBytes = 64
 
-var programColumns = []sheet.Column{{NameEN: "authority", NameZH: "机构代码", Alias: "颁发机构代码"}}
+// authorityColumn is also that of a Register, which can therefore serve as a ProgramSheet.
+var authorityColumn = sheet.Column{NameEN: "authority", NameZH: "机构代码", Alias: "颁发机构代码|统一社会信用代码"}
 
 // A ProgramSheet is a spreadsheet of authorities, each of which has one token for a program.
 //
@@ -39,17 +40,17 @@ type Program struct {
 // ReadProgramSheet reads the spreadsheet in file, which was read from path. It skips empty rows, and
 // rows that repeat an authority. It fails if no row remains.
 func ReadProgramSheet(path string, file []byte) (*ProgramSheet, error) {
-	s := &ProgramSheet{Name: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))}
-	if s.Name == "" || s.Name[0] == '.' || len(s.Name) > maxSheetNameBytes || !isSafeFileName(s.Name) {
-		return nil, fmt.Errorf("the tokens are named after the spreadsheet, so give it a plain name of at most %d bytes, such as store-2027.csv",
-			maxSheetNameBytes)
-	}
-
-	records, err := sheet.Read(file, programColumns, settings.MaxAccessEntries)
+	name, err := sheetNameOf(path)
 	if err != nil {
 		return nil, err
 	}
 
+	records, err := sheet.Read(file, []sheet.Column{authorityColumn}, settings.MaxAccessEntries)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &ProgramSheet{Name: name}
 	isSeen := map[string]bool{}
 	for _, record := range slices.DeleteFunc(records, sheet.Row.IsEmpty) {
 		authority, err := readAuthority(record)
@@ -68,6 +69,18 @@ func ReadProgramSheet(path string, file []byte) (*ProgramSheet, error) {
 	}
 
 	return s, nil
+}
+
+// sheetNameOf returns the name of the file at path, without its directory and extension.
+func sheetNameOf(path string) (string, error) {
+	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+	isVisible := name != "" && name[0] != '.'
+	if !isVisible || len(name) > maxSheetNameBytes || !isSafeFileName(name) {
+		return "", fmt.Errorf("the tokens are named after the spreadsheet, so give it a plain name of at most %d bytes, such as store-2027.csv",
+			maxSheetNameBytes)
+	}
+
+	return name, nil
 }
 
 // readAuthority does not quote the cell in its error, because a misplaced cell may be personal data.

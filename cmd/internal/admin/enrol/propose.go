@@ -22,6 +22,7 @@ var anchorIDPrefixesByRole = map[list.Role]string{list.RoleSealMaker: "maker", l
 // A rowBuilder is the working state of ProposeRows.
 type rowBuilder struct {
 	keyDir         *province.Province
+	register       *Register // may be nil
 	certPool       *certs.Pool
 	rows           []*Row
 	caRowsByDigest map[trust.Digest]*Row
@@ -45,6 +46,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader
 
 	builder := &rowBuilder{
 		keyDir:         keyDir,
+		register:       s.Register,
 		certPool:       keyDir.TrustList.CertPool(s.certificates),
 		caRowsByDigest: map[trust.Digest]*Row{},
 		now:            now,
@@ -279,13 +281,16 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	}
 
 	b.addCARows(row, b.addRow(row, signer.authority == ""))
+	if stats.isFirstSigner {
+		b.applyRegister(row)
+	}
 
 	isNewIssuer := signer.role == list.RoleIssuer && !row.IsListed
 	if isNewIssuer && stats.sampleCount == 0 {
 		row.addRemark("this certificate signed no sample and resembles no anchor; add a sample, or confirm the fingerprint with the authority and fill in the row")
 	} else if isNewIssuer && !stats.isFirstSigner {
 		row.addCaution("this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code")
-	} else if isNewIssuer && row.IssuesOnlyBareFiles() {
+	} else if isNewIssuer && row.IssuesOnlyBareFiles() && !row.IsRegistered {
 		row.addCaution("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
 

@@ -37,7 +37,7 @@ func ReadSigners(ctx context.Context, path string) (*FileSigners, phrase.Text) {
 	}
 
 	survey := &Survey{statsBySigner: map[signerID]*signerStats{}}
-	survey.addSample(sample)
+	survey.addSample(sample, "")
 
 	signers := &FileSigners{Signers: []Signer{{sample.chain[0], list.RoleIssuer}}}
 	for signer, stats := range survey.statsBySigner {

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/node/base/userfile"
+	"github.com/hutong-project/hutong/node/tools/connector/samples"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -31,6 +32,7 @@ type Survey struct {
 	// The number of files read, and of the licences among them that count as samples.
 	FileCount, LicenceCount int
 	SkipGroups              []*SkipGroup // the skipped files, grouped by reason
+	Register                *Register    // may be nil
 
 	certificates     []*certs.Certificate // from certificate files, and from the chains that credentials carry
 	bareCertificates []*certs.Certificate // from certificate files, without the CAs
@@ -78,7 +80,15 @@ var certificateExtensions = []string{".pem", ".cer", ".crt", ".der", ".p7b", ".p
 // SurveyFiles surveys the files at and below paths. Certificate files are recognised by their
 // extension, and every other file is read as a credential. It calls progress after each file, never
 // concurrently. It fails if a directory cannot be read.
-func SurveyFiles(ctx context.Context, paths []string, progress func(done, total uint64)) (*Survey, error) {
+//
+// register may be nil. With one, a licence that names no authority belongs to the authority after
+// whose code its folder is named.
+func SurveyFiles(
+	ctx context.Context,
+	paths []string,
+	register *Register,
+	progress func(done, total uint64),
+) (*Survey, error) {
 	var totalFiles uint64
 	for _, wantCertificates := range []bool{true, false} {
 		if err := walkFiles(ctx, paths, wantCertificates, func(string) { totalFiles++ }); err != nil {
@@ -86,7 +96,7 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 		}
 	}
 
-	survey := &Survey{statsBySigner: map[signerID]*signerStats{}}
+	survey := &Survey{Register: register, statsBySigner: map[signerID]*signerStats{}}
 	err := walkFiles(ctx, paths, true, func(path string) {
 		survey.FileCount++
 		certificates, skipReason := readCertificates(path)
@@ -118,7 +128,7 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 				if sample == nil {
 					survey.recordSkippedFile(path, skipReason)
 				} else {
-					survey.addSample(sample)
+					survey.addSample(sample, filepath.Base(filepath.Dir(path)))
 				}
 
 				progress(uint64(survey.FileCount), totalFiles)
@@ -157,6 +167,10 @@ func walkFiles(ctx context.Context, paths []string, wantCertificates bool, visit
 			if err != nil ||
 				slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != wantCertificates {
 				return err
+			}
+
+			if filepath.Base(path) == samples.WantedFile { // not a sample, and nothing that needs attention
+				return nil
 			}
 
 			if info, err := os.Stat(path); err != nil || info.Mode().IsRegular() {
@@ -291,12 +305,16 @@ func (s *Survey) addCertificates(certificates []*certs.Certificate) {
 }
 
 // addSample counts a sample. Only the sample's issuer gains its credential type.
-func (s *Survey) addSample(sample *sample) {
+func (s *Survey) addSample(sample *sample, folderName string) {
 	s.LicenceCount++
 	s.addCertificates(sample.chain[1:])
 	claimedAuthority := sample.Authority
 	if licence, _, err := identifier.ParseLicence(sample.Identifier); err == nil && claimedAuthority == "" {
 		claimedAuthority = licence.Issuer
+	}
+
+	if s.Register != nil && !review.IsCreditCode(claimedAuthority) {
+		claimedAuthority = folderName
 	}
 
 	issuerID, issuerStats := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)

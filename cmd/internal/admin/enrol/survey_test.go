@@ -61,7 +61,7 @@ func TestWhyAFileIsSkipped(t *testing.T) {
 		t.Run(test.file, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), test.file)
 			must(0, os.WriteFile(path, test.content, 0o600))
-			survey := must(enrol.SurveyFiles(t.Context(), []string{path}, ignoreProgress))
+			survey := must(enrol.SurveyFiles(t.Context(), []string{path}, nil, ignoreProgress))
 
 			assertEqual(t, "files", survey.FileCount, 1)
 			assertEqual(t, "is skipped", len(survey.SkipGroups) > 0, test.wantReason != "")
@@ -83,7 +83,7 @@ func TestSurveyWalksFolders(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link")
 	must(0, os.Symlink(w.samples, link))
 
-	survey := must(enrol.SurveyFiles(t.Context(), []string{link}, ignoreProgress))
+	survey := must(enrol.SurveyFiles(t.Context(), []string{link}, nil, ignoreProgress))
 	assertEqual(t, "files", survey.FileCount, 4)
 	assertEqual(t, "reasons", len(survey.SkipGroups), 2)
 	assertEqual(t, "texts", survey.SkipGroups[0].Paths, []string{link + "/a.txt", link + "/old/b.txt"})
@@ -92,12 +92,12 @@ func TestSurveyWalksFolders(t *testing.T) {
 	assertEqual(t, "certificate files", must(enrol.CertificateFiles(t.Context(), link)), []string{link + "/old/ca.cer"})
 	assertEqual(t, "one file", must(enrol.CertificateFiles(t.Context(), link+"/a.txt")), []string{link + "/a.txt"})
 
-	_, err := enrol.SurveyFiles(t.Context(), []string{link + "-missing"}, ignoreProgress)
+	_, err := enrol.SurveyFiles(t.Context(), []string{link + "-missing"}, nil, ignoreProgress)
 	assertEqual(t, "a missing folder fails", err != nil, true)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = enrol.SurveyFiles(ctx, []string{link}, ignoreProgress)
+	_, err = enrol.SurveyFiles(ctx, []string{link}, nil, ignoreProgress)
 	assertEqual(t, "error after an interruption", err, context.Canceled)
 }
 

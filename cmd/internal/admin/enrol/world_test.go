@@ -120,7 +120,7 @@ func (w *world) writeSample(name string, file []byte) {
 }
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
-	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, ignoreProgress))
+	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, nil, ignoreProgress))
 	return s, must(s.ProposeRows(w.province, w.readReports, now()))
 }
 

@@ -36,6 +36,7 @@ type PilotOptions struct {
 	Dir      string // becomes the province's key directory; must not exist
 	Province province.Options
 	Roots    []*certs.Certificate // if there are none, the coordinator gets a root of its own
+	Register *enrol.Register      // may be nil
 }
 
 // stagingDir is where a pilot is built. Renaming it to Dir is the last step, so Dir is either
@@ -155,7 +156,7 @@ func (p *Pilot) NewMenu(survey *enrol.Survey) (*enrol.Menu, error) {
 	rows = slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 })
 
 	const allowsNoChain = true // see Admit
-	menu := enrol.NewMenu(&p.province.TrustList.Draft, rows, allowsNoChain)
+	menu := enrol.NewMenu(&p.province.TrustList.Draft, rows, survey.Register, allowsNoChain)
 	menu.BringsMakersWithoutChain = true
 	return menu, nil
 }
@@ -244,7 +245,14 @@ func (p *Pilot) enrol(rows []*enrol.Row) error {
 	}
 
 	dir := filepath.Join(p.province.Dir(), PilotProfileDir)
-	if err := p.province.CreateAuthorityProfiles(dir, plan.WithoutBrowserOnly(authorities), func(int) {}); err != nil {
+	connectorDir, sheetName := dir, ""
+	if register := p.options.Register; register != nil {
+		connectorDir = filepath.Join(p.province.Dir(), enrol.RegisterProfileDir)
+		sheetName = register.Name
+	}
+
+	err = p.province.CreateAuthorityProfiles(connectorDir, sheetName, plan.WithoutBrowserOnly(authorities), func(int) {})
+	if err != nil {
 		return err
 	}
 

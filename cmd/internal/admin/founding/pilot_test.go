@@ -36,7 +36,7 @@ func TestPilotWithoutConnectors(t *testing.T) {
 	pki := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1})
 	samples := t.TempDir()
 	pki.WriteLicences(samples, 1)
-	survey := must(enrol.SurveyFiles(t.Context(), []string{samples, pki.CA.CertificateFile}, ignoreProgress))
+	survey := must(enrol.SurveyFiles(t.Context(), []string{samples, pki.CA.CertificateFile}, nil, ignoreProgress))
 
 	options := founding.PilotOptions{
 		Dir:   filepath.Join(t.TempDir(), "pilot"),

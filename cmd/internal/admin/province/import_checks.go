@@ -32,9 +32,11 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 	switch owner := review.OwnerOf(anchor.Certificate); {
 	case !review.IsCreditCode(anchor.Authority) && (canIssue || anchor.Authority != l.membership.Request.Authority):
 		result.rejectUnlessForced(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", anchor.Authority))
+	case result.spec.IsRegistered || result.spec.IsPlatform:
 	case owner.Code != "" && !owner.MatchesAuthority(anchor.Authority):
-		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
-			owner.Code, anchor.Authority))
+		if !result.keepsAcceptedOwner(owner) {
+			result.rejectUnlessForced(newOtherOwnerError(owner.Code, anchor))
+		}
 	case !canIssue || result.spec.isSuccessor: // a person has checked the predecessor
 	case owner.Code == "" && !result.spec.IsAuthorityConfirmed:
 		result.warn("the certificate has no authority code; check that %s belongs to the authority",
@@ -49,6 +51,23 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 	if canIssue && !anchor.MayIssueAny() && !result.spec.isSuccessor {
 		result.warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
 	}
+}
+
+// keepsAcceptedOwner reports whether the anchor renews one whose certificate has the same code, which
+// a person has already accepted for the authority.
+func (r *ImportResult) keepsAcceptedOwner(owner review.Owner) bool {
+	return r.IsRenewal() && review.OwnerOf(r.spec.predecessor.Certificate).Code == owner.Code
+}
+
+func newOtherOwnerError(ownerCode string, anchor *list.AcceptedAnchor) error {
+	if !anchor.HasRole(list.RoleIssuer) {
+		return trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
+			ownerCode, anchor.Authority)
+	}
+
+	return trust.Refuse(trust.Contradiction,
+		"the certificate names the authority %s, not %s; if it is a platform's, enrol its samples with --authorities, and name its fingerprint with --enrol",
+		ownerCode, anchor.Authority)
 }
 
 // A draftIndex lets an import compare each of thousands of new anchors with the draft, without

@@ -91,11 +91,15 @@ func (p *ImportPlan) WithoutBrowserOnly(authorities []string) []string {
 	return slices.DeleteFunc(slices.Clone(authorities), func(code string) bool { return !usesProgram[code] })
 }
 
-// CreateAuthorityProfiles calls CreateProfiles with a machine for each authority, named after its code.
-func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onProgress func(done int)) error {
+// CreateAuthorityProfiles calls CreateProfiles with a machine for each authority. It is named after
+// the authority's code or, if sheetName is not empty, as by SheetPrincipal.
+func (p *Province) CreateAuthorityProfiles(dir, sheetName string, authorities []string, onProgress func(int)) error {
 	principals := make([]access.Principal, len(authorities))
 	for i, code := range authorities {
 		principals[i] = importedPrincipal(code)
+		if sheetName != "" {
+			principals[i] = SheetPrincipal(sheetName, code)
+		}
 	}
 
 	return p.CreateProfiles(dir, principals, onProgress)

@@ -20,14 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// longMenuRows is the number of entries above which a spreadsheet is easier to check than the menu.
-const longMenuRows = 20
-
 // proposeRows reads the samples, and compares them with the draft and the status log. It prints what
 // it has read, and the alerts.
 func (e *enrolCommand) proposeRows(paths []string) (*enrol.Survey, []*enrol.Row, error) {
 	progress := cli.NewProgress(e.cmd)
-	survey, err := enrol.SurveyFiles(e.cmd.Context(), paths, progress.TrackItems(phrase.New("reading files")))
+	survey, err := enrol.SurveyFiles(e.cmd.Context(), paths, e.register, progress.TrackItems(phrase.New("reading files")))
 	progress.Stop()
 	if err != nil {
 		return nil, nil, err
@@ -68,7 +65,11 @@ func (e *enrolCommand) proposeRows(paths []string) (*enrol.Survey, []*enrol.Row,
 }
 
 // planFromMenu asks which signers of the samples to enrol. It returns nil if there is none.
-func (e *enrolCommand) planFromMenu(paths []string) (plan *province.ImportPlan, _ error) {
+func (e *enrolCommand) planFromMenu(paths []string) (plan *province.ImportPlan, err error) {
+	if e.register, err = menu.ReadRegister(e.cmd); err != nil {
+		return nil, err
+	}
+
 	survey, rows, err := e.proposeRows(paths)
 	if err != nil {
 		return nil, err
@@ -78,7 +79,7 @@ func (e *enrolCommand) planFromMenu(paths []string) (plan *province.ImportPlan, 
 		return nil, errors.New("the files have no signer to enrol; `hutong verify FOLDER` explains what is wrong with each file")
 	}
 
-	signerMenu := enrol.NewMenu(&e.keyDir.TrustList.Draft, rows, e.keyDir.NationalEntry().SingleSigners)
+	signerMenu := enrol.NewMenu(&e.keyDir.TrustList.Draft, rows, e.register, e.keyDir.NationalEntry().SingleSigners)
 	dialog := &menu.Dialog{Cmd: e.cmd, Prompter: cli.NewPrompter(e.cmd), Menu: signerMenu}
 	e.printMenu(dialog)
 
@@ -98,8 +99,7 @@ func (e *enrolCommand) planFromMenu(paths []string) (plan *province.ImportPlan, 
 	}
 
 	choice := signerMenu.Choose(nil)
-	needsQuestion := len(signerMenu.Entries) > 0 && dialog.Prompter.HasTerminal()
-	if needsQuestion || e.cmd.Flags().Changed(menu.EnrolFlag) {
+	if dialog.NeedsAnswer() || e.cmd.Flags().Changed(menu.EnrolFlag) {
 		choice, err = dialog.AskForSigners(planChoice)
 	} else {
 		err = planChoice(choice)
@@ -120,6 +120,10 @@ func (e *enrolCommand) planFromMenu(paths []string) (plan *province.ImportPlan, 
 
 	menu.PrintRejectedRows(cli.PreviewPrinter(e.cmd), choice)
 	e.recordLeftOut(choice.LeftOut())
+	if e.register != nil {
+		e.printLeftOutSigners = func(w i18n.Printer) { dialog.PrintLeftOut(w, choice) }
+	}
+
 	return plan, nil
 }
 
@@ -129,7 +133,11 @@ func (e *enrolCommand) printMenu(dialog *menu.Dialog) {
 		w.Printf("Renewals that keep their key: %d\n", routineCount)
 	}
 
-	if len(dialog.Menu.Entries) == 0 {
+	if e.register != nil {
+		w.Printf("Certificates and grants that the register chooses: %d\n", len(dialog.Menu.Registered))
+	}
+
+	if len(dialog.Menu.Entries) == 0 || !dialog.ShowsEntries() {
 		return
 	}
 
@@ -139,7 +147,7 @@ func (e *enrolCommand) printMenu(dialog *menu.Dialog) {
 			"Anybody can make a certificate without a chain, and no CRL is checked for it. If you choose one, the province itself vouches for it as a single signer. Look for its CA first.")
 	}
 
-	if len(dialog.Menu.Entries) > longMenuRows {
+	if len(dialog.Menu.OpenEntries()) > menu.LongMenuRows {
 		cli.PrintIndented(w, 0, "To check this many signers in a spreadsheet instead, choose none, and run the command again with --sheet FILE.")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/province/menu"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
@@ -83,28 +84,14 @@ func (e *enrolCommand) printPlan(w i18n.Printer, plan *province.ImportPlan) {
 			noHeartbeatCount)
 	}
 
+	menu.PrintUnnamedTypes(w, plan, catalogue)
 	printNewSingleSigners(w, plan.Results)
 }
 
-// maxWarningsOfOneKind limits the warnings of an import that have the same wording, so that
-// thousands of one kind do not hide the only one of another.
-const maxWarningsOfOneKind = 10
-
 func (e *enrolCommand) printWarnings(w i18n.Printer, plan *province.ImportPlan) {
-	countsByWording := map[string]int{}
-	omittedCount := 0
-	for _, r := range plan.Results {
-		for _, warning := range slices.Concat(r.Notes, r.Warnings) {
-			countsByWording[warning.Format]++
-			if countsByWording[warning.Format] > maxWarningsOfOneKind && !e.publishFlags.opts.ShowAllChanges {
-				omittedCount++
-				continue
-			}
-
-			printImportWarning(w, &r.Anchor, warning)
-		}
-	}
-
+	omittedCount := menu.VisitWarnings(plan, e.publishFlags.opts.ShowAllChanges, func(a *list.Anchor, text phrase.Text) {
+		printImportWarning(w, a, text)
+	})
 	if omittedCount > 0 {
 		w.Printf("warning: %d more warnings like these are not shown; pass --all to see them\n", omittedCount)
 	}

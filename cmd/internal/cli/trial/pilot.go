@@ -50,7 +50,10 @@ profiles and the bundle of one node. It then prints how to start the node. See d
 
 The command asks for --host, --allow, --enrol, --manual and --fetch-crls if you omit them. In a
 script, name signers by at least 16 digits of their fingerprints, because their numbers depend on
-the samples.`
+the samples.
+
+For a store with many authorities, pass the province's register with --authorities, and name only
+the platforms, by their fingerprints. See docs/operate/connect-store.md.`
 	cli.ShowKeyFlags(c)
 	p := &pilotCommand{cmd: c}
 	f := c.Flags()
@@ -71,6 +74,10 @@ the samples.`
 
 func (p *pilotCommand) run(folders []string) (err error) {
 	if err := p.readOptions(); err != nil {
+		return err
+	}
+
+	if p.options.Register, err = menu.ReadRegister(p.cmd); err != nil {
 		return err
 	}
 
@@ -116,6 +123,11 @@ func (p *pilotCommand) run(folders []string) (err error) {
 	}
 
 	out.CRLs = crls
+	out.connectorProfiles = filepath.Join(founding.PilotProfileDir, "CODE.profile")
+	if p.options.Register != nil {
+		out.connectorProfiles = enrol.RegisterProfileDir + string(filepath.Separator)
+	}
+
 	out.FailingSamples, err = p.findFailingSamples(keyDir, folders)
 	if err != nil { // the pilot exists, so its passphrase and the next steps must still be printed
 		cli.Stderr(p.cmd).Printf("warning: %s\n", err)
@@ -192,7 +204,7 @@ func localAddresses() string {
 
 func (p *pilotCommand) readSamples(folders []string) (*enrol.Survey, error) {
 	progress := cli.NewProgress(p.cmd)
-	survey, err := enrol.SurveyFiles(p.cmd.Context(), folders, progress.TrackItems(phrase.New("reading files")))
+	survey, err := enrol.SurveyFiles(p.cmd.Context(), folders, p.options.Register, progress.TrackItems(phrase.New("reading files")))
 	progress.Stop()
 	if err != nil {
 		return nil, err
@@ -220,6 +232,8 @@ type pilotOutput struct {
 	CRLs        *crlChoice       `json:"crls,omitzero"` // nil if there is no CRL to fetch
 
 	FailingSamples []dryrun.Group `json:"failingSamples,omitzero"`
+
+	connectorProfiles string // relative to Dir
 }
 
 type pilotAuthority struct {
@@ -241,9 +255,10 @@ func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, 
 		Console:     keyDir.NodeURLs()[0] + "/console/",
 		Certificate: fmt.Sprintf("%x", sha256.Sum256(chain[0].Raw)),
 	}
+	isListed := map[string]bool{}
 	for _, row := range rows {
-		isListed := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Code == row.Authority })
-		if row.IsIssuer() && !isListed {
+		if row.IsIssuer() && row.Err == nil && !isListed[row.Authority] {
+			isListed[row.Authority] = true
 			out.Authorities = append(out.Authorities, pilotAuthority{
 				Code:   row.Authority,
 				Name:   row.Name,
@@ -259,7 +274,7 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	printFailingSamples(w, out.FailingSamples)
 	w.Printf("\nCreated the key directory %s, with these authorities:\n", out.Dir)
 	var authorities cli.Table
-	for _, a := range out.Authorities {
+	for _, a := range out.Authorities[:min(len(out.Authorities), menu.LongMenuRows)] {
 		source := phrase.New("needs a connector")
 		if a.Manual {
 			source = phrase.New("managed in the browser")
@@ -269,6 +284,10 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	}
 
 	authorities.Print(w)
+	if omittedCount := len(out.Authorities) - menu.LongMenuRows; omittedCount > 0 {
+		w.Printf("  %s\n", phrase.New("and %d more", omittedCount))
+	}
+
 	needsConnector := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual })
 	if needsConnector {
 		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
@@ -296,7 +315,7 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	people.AddField("  officer", out.Console+"issue.html")
 	people.AddRow("", filepath.Join(founding.PilotProfileDir, "CODE"+founding.PilotOfficerSuffix+".profile"))
 	if needsConnector {
-		people.AddField("  connector", filepath.Join(founding.PilotProfileDir, "CODE.profile"))
+		people.AddField("  connector", out.connectorProfiles)
 	}
 
 	people.AddField("  operator", out.Console+"operate.html")

@@ -10,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/province/menu"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 func isSignerWithoutChain(row *enrol.Row) bool { return !row.ChainsToRoot && !row.Certificate.IsCA }
@@ -24,13 +26,23 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 
 	w := cli.PreviewPrinter(p.cmd)
 	dialog := &menu.Dialog{Cmd: p.cmd, Prompter: p.prompter, Menu: signerMenu, IsPilot: true}
-	dialog.Print(w)
+	if signerMenu.Register != nil {
+		w.Printf("Certificates and grants that the register chooses: %d\n", len(signerMenu.Registered))
+	}
+
+	if dialog.ShowsEntries() {
+		dialog.Print(w)
+	}
 
 	if slices.ContainsFunc(signerMenu.Entries, isSignerWithoutChain) {
 		cli.PrintIndented(w, 0, "The province itself vouches for each signer or seal maker without a chain, and will need a grant for that if it joins another federation. It is better to admit the CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
 	}
 
 	choice, err := dialog.AskForSigners(func(choice *enrol.Choice) error {
+		if signerMenu.Register != nil && !choice.HasNewAuthority() {
+			dialog.PrintLeftOut(w, choice)
+		}
+
 		if len(choice.Rows) == 0 && !signerMenu.HasProposal() {
 			return errors.New("none of these signers is proposed; choose them by number or fingerprint")
 		}
@@ -56,14 +68,24 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 		return nil, err
 	}
 
+	if signerMenu.Register != nil {
+		dialog.PrintLeftOut(w, choice)
+	} else if leftOutCount := len(choice.LeftOut()); leftOutCount > 0 && !dialog.ShowsEntries() {
+		cli.PrintHangingIndent(w, 0, "Left out: %d. Run `hutong province enrol FOLDER` in the key directory to see and choose them.",
+			leftOutCount)
+	}
+
 	_, err = dialog.AskForManual(choice)
 	return choice.Rows, err
 }
 
 func printWarnings(w i18n.Printer, plan *province.ImportPlan) {
-	for _, result := range plan.Results {
-		for _, warning := range slices.Concat(result.Notes, result.Warnings) {
-			cli.PrintHangingIndent(w, 0, "warning: %q: %s", result.Anchor.Name, warning)
-		}
+	omittedCount := menu.VisitWarnings(plan, false, func(anchor *list.Anchor, warning phrase.Text) {
+		cli.PrintHangingIndent(w, 0, "warning: %q: %s", anchor.Name, warning)
+	})
+	if omittedCount > 0 {
+		w.Printf("warning: %d more warnings like these are not shown\n", omittedCount)
 	}
+
+	menu.PrintUnnamedTypes(w, plan, nil) // a pilot starts without a catalogue
 }

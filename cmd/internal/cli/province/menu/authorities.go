@@ -36,14 +36,14 @@ func (f *authorityForm) codeOf(signer *enrol.Row) string {
 // pickSigners returns the entries that answer names, each with its authority's code and name. At a
 // terminal, it asks for those that are missing.
 func (f *authorityForm) pickSigners(answer string) (picks []enrol.Pick, _ error) {
-	signers, isNamed, err := f.parseSelection(answer)
+	chosen, err := f.parseSelection(answer)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, signer := range signers {
+	for _, signer := range chosen.signers {
 		if signer.HasOpenAuthority() {
-			isSkipped, err := f.completeAuthority(signer, signers)
+			isSkipped, err := f.completeAuthority(signer, chosen.signers)
 			if err != nil {
 				return nil, err
 			}
@@ -54,34 +54,54 @@ func (f *authorityForm) pickSigners(answer string) (picks []enrol.Pick, _ error)
 		}
 
 		entered := f.answers[signer.Number]
-		picks = append(picks,
-			enrol.Pick{Entry: signer, IsNamed: isNamed[signer], Code: entered.code, Name: entered.name})
+		picks = append(picks, enrol.Pick{
+			Entry:      signer,
+			IsNamed:    chosen.isNamed[signer],
+			IsPlatform: chosen.isPlatform[signer],
+			Code:       entered.code,
+			Name:       entered.name,
+		})
 	}
 
 	return picks, nil
 }
 
-// parseSelection returns the signers that answer chooses, and which of them it names by number or
-// fingerprint. Each item of answer has the form SIGNER[=CODE[=NAME]]. The codes and names are recorded
-// even if another item is wrong.
-func (f *authorityForm) parseSelection(answer string) (signers []*enrol.Row, isNamed map[*enrol.Row]bool, _ error) {
+// A selection is the entries that an answer chooses. The maps are those of enrol.Pick.
+type selection struct {
+	signers             []*enrol.Row
+	isNamed, isPlatform map[*enrol.Row]bool
+}
+
+// parseSelection reads an answer whose items have the form SIGNER[=CODE[=NAME]]. The codes and names
+// are recorded even if another item is wrong.
+//
+// With a register, a bare fingerprint names a platform, and only for the registered authorities:
+// whoever plants a file chooses the authority that it claims.
+func (f *authorityForm) parseSelection(answer string) (selection, error) {
 	var errs []error
-	isNamed = map[*enrol.Row]bool{}
+	s := selection{isNamed: map[*enrol.Row]bool{}, isPlatform: map[*enrol.Row]bool{}}
 	for _, item := range splitSelection(answer) {
 		selector, authority, _ := strings.Cut(item, "=")
 		rows, err := f.Menu.Find(selector)
 		errs = append(errs, err, f.recordAuthority(rows, authority))
 
+		namesPlatform := f.Menu.Register != nil && enrol.IsFingerprint(selector) && authority == ""
 		for _, row := range rows {
-			wasNamed, isChosen := isNamed[row]
-			isNamed[row] = wasNamed || selector != enrol.Proposed
+			isRegistered := f.Menu.Register.NameOf(row.Authority) != ""
+			if namesPlatform && row.HasOpenAuthority() && !isRegistered {
+				continue
+			}
+
+			wasNamed, isChosen := s.isNamed[row]
+			s.isNamed[row] = wasNamed || selector != enrol.Proposed
+			s.isPlatform[row] = s.isPlatform[row] || (namesPlatform && isRegistered)
 			if !isChosen {
-				signers = append(signers, row)
+				s.signers = append(s.signers, row)
 			}
 		}
 	}
 
-	return signers, isNamed, errors.Join(errs...)
+	return s, errors.Join(errs...)
 }
 
 // splitSelection is like cli.SplitAnswer, but a NAME may have spaces. It ends at a comma, or before the next item
@@ -139,6 +159,7 @@ func (f *authorityForm) completeAuthority(signer *enrol.Row, signers []*enrol.Ro
 		}
 	}
 
+	answer.name = cmp.Or(answer.name, f.Menu.Register.NameOf(cmp.Or(answer.code, signer.Authority)))
 	if answer.code != "" && answer.name == "" {
 		answer.name = cmp.Or(f.Menu.ListedName(answer.code), f.nameOfAuthority(answer.code, signers))
 	}

@@ -20,16 +20,22 @@ import (
 
 // The flags that answer the questions.
 const (
-	EnrolFlag  = "enrol"
-	ManualFlag = "manual"
+	EnrolFlag    = "enrol"
+	ManualFlag   = "manual"
+	RegisterFlag = "authorities"
 )
 
-// AddFlags adds EnrolFlag and ManualFlag.
+// LongMenuRows is the number of entries above which a menu is hard to read.
+const LongMenuRows = 20
+
+// AddFlags adds the flags that answer the questions.
 func AddFlags(c *cobra.Command) {
 	c.Flags().String(EnrolFlag, "",
-		`signers to enrol: numbers, fingerprints or "proposed"; append =CODE or =CODE=NAME to set the authority`)
+		`signers to enrol: numbers, ranges, fingerprints or "proposed"; append =CODE or =CODE=NAME to set the authority`)
 	c.Flags().String(ManualFlag, "",
 		"signers whose authorities manage statuses in the browser, without a connector (default: none)")
+	c.Flags().String(RegisterFlag, "",
+		"the province's register of credit codes and official names, as CSV; enrols the signers that match it, so it must not come from the store")
 }
 
 // A Dialog asks about one menu. Cmd must have the flags of AddFlags.
@@ -42,11 +48,35 @@ type Dialog struct {
 	IsPilot bool
 }
 
-// AskForSigners asks which entries to enrol, until check accepts the choice.
+// NeedsAnswer reports whether a person at the terminal must still choose among the entries.
+func (d *Dialog) NeedsAnswer() bool {
+	return !d.Cmd.Flags().Changed(EnrolFlag) && d.Prompter.HasTerminal() && len(d.Menu.OpenEntries()) > 0
+}
+
+// ShowsEntries reports whether Print is useful. A long menu is not, once EnrolFlag has answered it.
+// With a register, PrintLeftOut takes its place unless a person must answer.
+func (d *Dialog) ShowsEntries() bool {
+	if d.Menu.Register != nil {
+		return d.NeedsAnswer()
+	}
+
+	return !d.Cmd.Flags().Changed(EnrolFlag) || len(d.Menu.Entries) <= LongMenuRows
+}
+
+// AskForSigners asks which entries to enrol, until check accepts the choice. A register is an answer too.
 func (d *Dialog) AskForSigners(check func(*enrol.Choice) error) (choice *enrol.Choice, err error) {
 	question := phrase.New("Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers.")
 	if d.Menu.HasProposal() {
 		question = phrase.New(`Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers, or "proposed".`)
+	}
+
+	if d.Menu.Register != nil {
+		if !d.NeedsAnswer() && !d.Cmd.Flags().Changed(EnrolFlag) {
+			choice = d.Menu.Choose(nil)
+			return choice, check(choice)
+		}
+
+		question = phrase.New("The register does not choose these signers. Which do you trust? Have each owner confirm its fingerprint. Then enter the fingerprints of platforms and the numbers of other signers, or nothing.")
 	}
 
 	form := &authorityForm{Dialog: d, answers: map[int]authorityAnswer{}}
@@ -66,9 +96,9 @@ func (d *Dialog) AskForSigners(check func(*enrol.Choice) error) (choice *enrol.C
 }
 
 // AskForManual asks which new authorities will have no connector, and reports whether the answer named
-// any. Without a terminal or ManualFlag, all of them will have one.
+// any. Without ManualFlag, all of them will have one if there is a register or no terminal.
 func (d *Dialog) AskForManual(choice *enrol.Choice) (hasManual bool, err error) {
-	needsQuestion := d.Prompter.HasTerminal() && choice.HasNewAuthority()
+	needsQuestion := d.Prompter.HasTerminal() && choice.HasNewAuthority() && d.Menu.Register == nil
 	if !needsQuestion && !d.Cmd.Flags().Changed(ManualFlag) {
 		return false, nil
 	}
@@ -98,15 +128,27 @@ func Title(row *enrol.Row) string {
 	return i18n.Printable(cmp.Or(row.Name, review.DisplaySubject(row.Certificate)))
 }
 
-// Print prints the entries of the menu.
+// Print prints the entries that the register does not choose. With a register, it prints only the first
+// entry of each signer.
 func (d *Dialog) Print(w i18n.Printer) {
-	for _, row := range d.Menu.Entries {
+	entries := d.Menu.OpenEntries()
+	groups := slices.Collect(slices.Chunk(entries, 1))
+	if d.Menu.Register != nil {
+		groups = groupBySigner(entries)
+	}
+
+	for _, rows := range groups {
+		row := rows[0]
 		w.Printf("\n%d. %s\n", row.Number, Title(row))
 
 		var t cli.Table
 		d.addIdentity(&t, row)
 		d.addChain(&t, row)
 		d.addAdvice(&t, row)
+		if len(rows) > 1 {
+			t.AddField("  caution", phrase.New("it has sealed for %d authorities, as a platform would", len(rows)))
+		}
+
 		t.Print(w)
 
 		w.Printf("  %s\n", "SM3 "+row.Certificate.Digest().String())

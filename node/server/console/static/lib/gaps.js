@@ -56,7 +56,7 @@ export function gapSheet(gaps, { aside, showsRemedies = true, details } = {}) {
         "p.footnote",
         t(
           `数据来自连接器对数据表的统计，最早一份报送于 ${formatDayAndTime(oldest)}。印章未登记的证照不在此列。`,
-          `The connectors count their tables; the oldest count is from ${formatDayAndTime(oldest)}. Licences with an unlisted seal come on top.`
+          `The connectors count their tables; the oldest count is from ${formatDayAndTime(oldest)}. Licences with an unlisted seal are not included.`
         )
       )
   );

@@ -1,0 +1,112 @@
+package menu
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/userfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// ReadRegister returns the register that RegisterFlag names, or nil without that flag. It warns about
+// each row that chooses nothing.
+func ReadRegister(c *cobra.Command) (*enrol.Register, error) {
+	flag := c.Flag(RegisterFlag)
+	if !flag.Changed {
+		return nil, nil
+	}
+
+	path := flag.Value.String()
+	file, err := userfile.Read(path, userfile.MaxSheetBytes)
+	if err != nil {
+		return nil, err
+	}
+
+	register, err := enrol.ReadRegister(path, file)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+
+	w := cli.PreviewPrinter(c)
+	w.Printf("authorities in the register: %d\n", register.Count())
+	for _, err := range register.Unused {
+		cli.PrintHangingIndent(w, 0, "warning: %s", err)
+	}
+
+	return register, nil
+}
+
+// groupBySigner returns the rows of each certificate and role, in the order of their first rows. A
+// platform has a row for each of its authorities.
+func groupBySigner(rows []*enrol.Row) (groups [][]*enrol.Row) {
+	type signer struct {
+		certificate trust.Digest
+		isIssuer    bool
+	}
+
+	positions := map[signer]int{}
+	for _, row := range rows {
+		key := signer{row.Certificate.Digest(), row.IsIssuer()}
+		if _, isSeen := positions[key]; !isSeen {
+			positions[key] = len(groups)
+			groups = append(groups, nil)
+		}
+
+		groups[positions[key]] = append(groups[positions[key]], row)
+	}
+
+	return groups
+}
+
+// PrintLeftOut lists each signer that a choice with a register leaves out, and says why.
+func (d *Dialog) PrintLeftOut(w i18n.Printer, choice *enrol.Choice) {
+	groups := groupBySigner(choice.LeftOut())
+	if len(groups) == 0 {
+		return
+	}
+
+	w.Printf("Signers left out: %d\n", len(groups))
+	for _, rows := range groups {
+		row := rows[0]
+		sampleCount := 0
+		for _, r := range rows {
+			sampleCount += r.SampleCount
+		}
+
+		w.Printf("  %d. %.40q, SM3 %s\n", row.Number, Title(row), row.Certificate.Digest().String()[:enrol.MinFingerprintDigits])
+		cli.PrintHangingIndent(w, 4, "samples: %d; %s", sampleCount, d.explainLeftOut(rows))
+	}
+
+	cli.PrintIndented(w, 0,
+		"Their licences will be turned away. Anybody who can write to the store can plant a file, so have the owner confirm a fingerprint before you pass it to `hutong province enrol` with --enrol.")
+}
+
+// explainLeftOut gives the first reason why the register has not chosen the rows of one signer.
+func (d *Dialog) explainLeftOut(rows []*enrol.Row) phrase.Text {
+	row := rows[0]
+	isRegistered := func(r *enrol.Row) bool { return d.Menu.Register.NameOf(r.Authority) != "" }
+	isUnidentified := row.HasOpenAuthority() && !row.IsRegistered
+	switch {
+	case row.Err != nil:
+		return phrase.New("%s", row.Err)
+	case !row.ChainsToRoot:
+		return phrase.New("no chain leads to a national root")
+	case isUnidentified && !slices.ContainsFunc(rows, isRegistered):
+		return phrase.New("its samples belong to no authority in the register")
+	case isUnidentified && len(rows) > 1:
+		return phrase.New("it has sealed for %d authorities, as a platform would", len(rows))
+	case isUnidentified:
+		return phrase.New("its certificate has neither the certified code nor exactly the name of %q",
+			d.Menu.Register.NameOf(row.Authority))
+	case len(row.Remarks) > 0:
+		return row.Remarks[0]
+	}
+
+	return phrase.New("no chosen signer needs it")
+}
