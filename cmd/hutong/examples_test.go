@@ -23,6 +23,7 @@ var onlyParsed = map[string]string{
 	"issuer sync 4":     "needs Oracle; TestJDBC uses other drivers",
 	"issuer sync 5":     "needs a database; TestPages runs it in docs/operate/connect-store.md",
 	"province enrol 4":  "needs a store; testdata/script/store-register.txtar has one",
+	"status 6":          "needs a listed licence; testdata/script/status-licence.txtar has one",
 	"national set 3":    "needs a federation of format 1; testdata/script/single-signers.txtar has one",
 	"node install 1":    "needs root and the package; deploy/release/test.sh has both",
 	"node install 2":    "likewise",

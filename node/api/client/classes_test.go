@@ -23,7 +23,7 @@ import (
 var callsByClass = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals HeldChanges CRLs AuthorityProfile Preview Consents " +
-		"Refusals Gaps Page List Find History FileHistory DraftAffirmation LookupRanges LookupLicences SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
+		"Refusals Gaps AuthorityDetail Page List Find History FileHistory DraftAffirmation LookupRanges LookupLicences SignerReports CountryChanges CredentialTypes ListedAuthorities ListedTypes Settings " + // reads
 		"PushBatch PushBatchAndWait PushEvents PushEventsOnce PushEventsAndWait PushNumberedEvents ImportCRL PublishNationalList PublishTrustList PublishFirstTrustList FetchCRLs PushHeartbeat " +
 		"PushSignedHeartbeat PushSummary Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/url"
 
 	"github.com/hutong-project/hutong/node/api"
 )
@@ -28,4 +29,10 @@ func (c *Client) ExpiringCertificates(ctx context.Context, token string) ([]api.
 // the counts of all authorities, and an authority's token gives only its own.
 func (c *Client) Refusals(ctx context.Context, token string) (api.Refusals, error) {
 	return call[api.Refusals](ctx, c, request{path: "/v1/refusals", token: token, retry: retryReadOnly})
+}
+
+// AuthorityDetail describes one of the province's authorities. It needs an operator's token.
+func (c *Client) AuthorityDetail(ctx context.Context, token, authority string) (api.AuthorityDetail, error) {
+	req := request{path: "/v1/authorities/" + url.PathEscape(authority), token: token, retry: retryReadOnly}
+	return call[api.AuthorityDetail](ctx, c, req)
 }

@@ -74,6 +74,7 @@ func (r *memberRecord) clone() *memberRecord {
 	c.unsavedEntries = slices.Clone(r.unsavedEntries)
 	c.Warnings = slices.Clone(r.Warnings)
 	c.Log.Days = slices.Clone(r.Log.Days)
+	c.Log.FirstLoads = r.Log.FirstLoads.clone()
 	return &c
 }
 

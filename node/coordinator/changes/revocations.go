@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -35,6 +36,8 @@ type revocationCounter struct {
 	Today int64 `json:"today"`
 	// Days[n] is the count for the day n days before Today.
 	Days []uint64 `json:"days"`
+
+	FirstLoads firstLoads `json:"firstLoads,omitzero"`
 
 	hasBacklog bool // the last step left leaves unread
 }
@@ -79,11 +82,16 @@ func (c *revocationCounter) add(recordedAt trust.Time, n uint64) (threshold uint
 }
 
 // examineNextLeaves counts the revocations in the next leaves of the member's log. Every adverse
-// event counts as a revocation, whatever its status.
+// event counts as a revocation, whatever its status, unless it is part of a first load.
 func (e *memberExaminer) examineNextLeaves() error {
 	counter := &e.Log
 	member := e.member
-	defer func() { counter.hasBacklog = counter.hasUnreadLeaves(member) }()
+	heartbeatOf := newHeartbeatLookup(e.view, member)
+	defer func() {
+		if counter.hasBacklog = counter.hasUnreadLeaves(member); !counter.hasBacklog {
+			counter.FirstLoads.removeFinished(heartbeatOf)
+		}
+	}()
 
 	if !counter.hasUnreadLeaves(member) {
 		return nil
@@ -113,7 +121,13 @@ func (e *memberExaminer) examineNextLeaves() error {
 		}
 
 		counter.Index++
-		threshold, crossedThreshold := counter.add(leaf.Recorded, countAdverseEvents(leaf))
+		batch, err := statuslog.ReadBatch(leaf.RawBatch)
+		if err != nil {
+			continue // an unreadable batch revokes nothing
+		}
+
+		count := counter.countRevocations(&batch.Batch, leaf.Recorded, heartbeatOf)
+		threshold, crossedThreshold := counter.add(leaf.Recorded, count)
 		if crossedThreshold && leaf.Recorded > counter.Began-recentPeriod {
 			e.raiseWarning(
 				api.ChangeWarning{Kind: api.WarnRevocations},
@@ -126,14 +140,16 @@ func (e *memberExaminer) examineNextLeaves() error {
 	return nil
 }
 
-func countAdverseEvents(leaf statuslog.Leaf) (n uint64) {
-	batch, err := statuslog.ReadBatch(leaf.RawBatch)
-	if err != nil {
-		return 0 // an unreadable batch revokes nothing
-	}
-
+func (c *revocationCounter) countRevocations(
+	batch *statuslog.Batch,
+	recordedAt trust.Time,
+	heartbeatOf heartbeatLookup,
+) (n uint64) {
+	isFirstLoad := c.FirstLoads.addBatch(batch, recordedAt, heartbeatOf)
 	for i := range batch.Events {
-		if batch.Events[i].IsAdverse() {
+		event := &batch.Events[i]
+		isBacklog := isFirstLoad && statement.IsFromConnector(event.SourceStatusCode)
+		if event.IsAdverse() && !isBacklog {
 			n++
 		}
 	}

@@ -13,7 +13,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -185,6 +187,36 @@ func TestOperateGaps(t *testing.T) {
 	officer.SignIn(officerToken)
 	officer.WaitForText(".gap-totals", "21,902")
 	officer.AssertScreenAccessibleAndErrorFree("home-gaps")
+}
+
+// A connector has listed a licence, and then lost its row. Both events have a marker for their time.
+func TestHistoryWordsTheConnectorsEvents(t *testing.T) {
+	authorities := []trusttest.AuthorityConfig{{ID: "police", Types: []string{nodetest.LicenceType}, Operated: true}}
+	cluster := nodetest.ClusterPlan{Province: "310000", Authorities: authorities, HasSubjectKey: true}
+	f := browsertest.StartFederation(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{cluster}})
+	n := f.Nodes()[0]
+	police := f.Provinces["310000"].Authorities[0]
+	id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, police.Code, "1", 1)).Text()
+	for _, event := range []api.Event{
+		{Status: "valid", SourceStatusCode: "sync"},
+		{Status: "other", SourceStatusCode: "sync:missing"},
+	} {
+		event.Identifier = id
+		event.Effective = new(statuslog.MinEffectiveTime)
+		events := api.Events{Authority: police.Code, Events: []api.Event{event}}
+		trusttest.Must(n.Client.PushEvents(t.Context(), police.Token, events))
+	}
+
+	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
+	p.SignIn(browsertest.AddToken(t, n, "li", police.Code))
+	p.WaitFor(`!!document.querySelector("#q")`)
+	p.Eval(fmt.Sprintf(`document.querySelector("#q").value = %q; document.querySelector("#q").form.requestSubmit()`, id), nil)
+	p.WaitForText(".story", "连接器：数据表中没有该证照的行")
+	if got := p.Text(".story"); !strings.Contains(got, "登记证照") || strings.Contains(got, "1970") {
+		t.Errorf("the history = %q, want a listing and no date in 1970", got)
+	}
+
+	p.AssertScreenAccessibleAndErrorFree("history-marks")
 }
 
 func TestOperateExpiringList(t *testing.T) {

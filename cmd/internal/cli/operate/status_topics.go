@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,7 +23,7 @@ type statusRunner struct {
 	tokenFile, keyDir              *string
 	maxWait                        time.Duration
 	readinessOnly, acknowledgeLoss bool
-	evidenceFile                   string
+	evidenceFile, licenceID        string
 }
 
 // A statusTopic is an argument of `hutong status`.
@@ -31,6 +32,9 @@ type statusTopic struct {
 	allowedFlags []string // the topicFlags that apply to this topic
 	show         func(*statusRunner, *client.Client) error
 }
+
+// licenceTopic is the only topic that has an argument of its own.
+const licenceTopic = "licence"
 
 var topicFlags = []string{"wait", "ready", "acknowledge", "out"}
 
@@ -41,11 +45,12 @@ var statusTopics = []statusTopic{
 	{"records", []string{"wait"}, (*statusRunner).showRecords},
 	{"loss", []string{"acknowledge"}, (*statusRunner).showLoss},
 	{"evidence", []string{"out"}, (*statusRunner).showEvidence},
+	{licenceTopic, nil, (*statusRunner).showLicence},
 }
 
 // StatusCommand returns `hutong status`.
 func StatusCommand() *cobra.Command {
-	c := cli.Command("status [TOPIC]", cobra.MaximumNArgs(1),
+	c := cli.Command("status [TOPIC | licence IDENTIFIER]", cobra.MaximumNArgs(2),
 		"Show each node's view of the provinces and how fresh it is, or the details of one topic")
 	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view
 is. The topics are:
@@ -62,7 +67,10 @@ records: how one node stores its usage records, and the progress of moving them 
 loss: what was recovered after a restore, and what may have been lost. Run this in the key
 directory.
 
-evidence: any proof that a province or the coordinator has contradicted itself.`
+evidence: any proof that a province or the coordinator has contradicted itself.
+
+licence IDENTIFIER: what keeps one of this province's licences from passing, and who must act.
+It needs the operator's token, and exits with 1 if it finds an obstacle.`
 	for _, t := range statusTopics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
@@ -94,6 +102,11 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 				args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
+		if (args[0] == licenceTopic) != (len(args) == 2) {
+			return errors.New("only the topic licence takes an identifier, and it needs one; see `hutong status --help`")
+		}
+
+		runner.licenceID = strings.Join(args[1:], "")
 		if err := runner.checkTopicFlags(statusTopics[i].allowedFlags...); err != nil {
 			return err
 		}

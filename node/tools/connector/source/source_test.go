@@ -27,7 +27,7 @@ func readFile(text string) (rows []string, _ error) {
 
 const knownColumns = "identifier/证照标识 handle/状态句柄 subject/主体 file/文件 digest/文件摘要 licence/证照主键 " +
 	"status/状态 effective/生效时间 expires/证照有效期截止日期 reason/原因 " +
-	"sourceStatusCode/源状态码 changed/更新时间 authority/颁发机构代码"
+	"sourceStatusCode/源状态码 changed/更新时间 authority/颁发机构代码 sample/样本文件"
 
 var fileCases = []struct{ name, text, want string }{
 	{"nothing", "", ""},

@@ -9,9 +9,10 @@ import { Viewer } from "../lib/viewer.js";
 import { decidingEvent } from "./approval.js";
 import {
   affirmVerb,
+  describeMark,
   expiryText,
   explainError,
-  isListing,
+  hasMarkerTime,
   statuses,
   statusInfo,
   verbOf,
@@ -196,12 +197,13 @@ function historySheet(credential, events, issued) {
     const isCorrected = events.some(({ event: { corrects } }) =>
       corrects?.position === position.position && corrects.index === position.index
     );
-    const startsAt = isListing(event) ? recorded : event.effective;
+    const startsAt = hasMarkerTime(event) ? recorded : event.effective;
     const details = [
       formatDayAndTime(startsAt),
       event.expires && expiryText(event.expires),
       event.licence && t("与其证照标识共用状态", "shares its status with the licence identifier"),
       event.reason,
+      describeMark(event),
       formatDayAndTime(recorded) !== formatDayAndTime(startsAt) &&
         t("记录于 ", "recorded ") + formatDayAndTime(recorded),
     ];

@@ -74,6 +74,32 @@ export const isListing = ({ kind = "credential", status, effective, corrects, so
   !corrects &&
   sourceStatusCode !== "of-file";
 
+/** Reports whether an event's effective time is only a marker, as in a listing, and not a real time. */
+export const hasMarkerTime = ({ effective }) => effective?.startsWith("1970-");
+
+// Why a connector has made a licence indeterminate, by the mark in its source status code.
+const markLabels = {
+  unconfirmed: t("大批量变更等待确认", "a mass change waits for confirmation"),
+  missing: t("数据表中没有该证照的行", "the table has no row for the licence"),
+  "by-person": t("经办人的决定优先于该行", "an officer's decision overrides the row"),
+  future: t("该行的生效时间在将来", "the row takes effect in the future"),
+  "unknown-status": t("该行的状态为空或无法识别", "the row's status is empty or an unknown word"),
+  "bad-time": t("该行的日期缺失或无法识别", "a date in the row is missing or unreadable"),
+  malformed: t("该行的日期或其他单元格无法识别", "the row has an unreadable date or another unreadable cell"),
+  twice: t("两行数据相互矛盾", "two rows contradict each other"),
+  "other-authority": t("该行指向其他机关的证照", "the row names a licence of a different authority"),
+  "no-licence": t("该行无法对应到证照", "the row does not identify a licence"),
+  "bad-digest": t("该行的摘要无效", "the row's digest is invalid"),
+  "file-is-url": t("该行填的是网址而不是文件", "the row has a URL instead of a file"),
+  "unreadable-file": t("该行的文件无法读取，或其印章未登记", "the row's file is unreadable, or its seal is not enrolled"),
+};
+
+/** Returns the words for a connector's mark on an event, or undefined. */
+export function describeMark({ status, sourceStatusCode = "" }) {
+  const label = markLabels[/^sync(?:@[^:]*)?:(.*)$/.exec(sourceStatusCode)?.[1]];
+  return status === "other" && label ? t("连接器：", "connector: ") + label : undefined;
+}
+
 /** Returns what an event does. */
 export function verbOf(event) {
   if (isListing(event)) {
