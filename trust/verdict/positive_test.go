@@ -138,7 +138,27 @@ func listingRows() []verdictCase {
 		w.logEvent(shanghai, library, 2, revocation)
 	}
 
+	marked := func(code string) func(*world) {
+		return func(w *world) {
+			mark := statuslog.Event{Subject: fileKey.Subject("SH-0001"), Status: statuslog.StatusOther, Effective: now}
+			mark.SourceStatusCode = code
+			w.logEvent(shanghai, police, 2, mark)
+		}
+	}
+
 	return []verdictCase{
+		{
+			"the row's date is unreadable",
+			inOrder(datedFile, positive, marked("sync:bad-time")),
+			verdict.Indeterminate,
+			findingList{verdict.ExpiryUnknown},
+		},
+		{
+			"the row's change is held",
+			inOrder(datedFile, positive, marked("sync:unconfirmed")),
+			verdict.Indeterminate,
+			findingList{verdict.CredentialStatusOther},
+		},
 		{
 			"neither the file nor its listing has a date",
 			inOrder(undatedFile, positive, listLicenceOFD(police, 0)),

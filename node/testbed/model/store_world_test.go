@@ -166,7 +166,8 @@ type storeWorld struct {
 	comparisonTime             time.Duration
 	comparisonGate             gate
 	largeBatchTime             time.Duration // how long a batch of more than a thousand events takes
-	refusesLargeBatches        bool          // as a node does that is busy
+	hangsOnSummaries           bool
+	refusesLargeBatches        bool // as a node does that is busy
 	refusedTokens              map[string]bool
 	failingAuthorities         map[string]bool // their requests do not reach the node
 	sendGates                  map[string]gate // by authority
@@ -326,7 +327,12 @@ func (w *storeWorld) RoundTrip(request *http.Request) (*http.Response, error) {
 	serviceCtx := w.serviceCtx
 	largeBatchTime := w.largeBatchTime
 	isRefused := w.refusesLargeBatches
+	hangsOnSummaries := w.hangsOnSummaries
 	w.mu.Unlock()
+	if request.URL.Path == summariesPath && hangsOnSummaries {
+		<-request.Context().Done()
+	}
+
 	if request.URL.Path == "/v1/status-batches" {
 		sendGate.pass(serviceCtx) // the timeout of a request would end the wait too early
 	}

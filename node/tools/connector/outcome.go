@@ -35,6 +35,8 @@ type PassOutcome struct {
 
 	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
 
+	Gaps Gaps `json:"gaps,omitzero"` // set only by RunPass
+
 	Store *StoreOutcome `json:"store,omitzero"` // set only if there are Config.Profiles
 }
 

@@ -36,7 +36,9 @@ func (c *Connector) RunPass(ctx context.Context) (PassOutcome, error) {
 		return PassOutcome{}, failure
 	}
 
-	return c.table.outcome(), err
+	outcome := c.table.outcome()
+	outcome.Gaps = c.sumGaps()
+	return outcome, err
 }
 
 // sendChangesAndListings alternates between the two until no listing is left.

@@ -23,6 +23,7 @@ func openSingleTable(c *Connector) (table, error) {
 	shared.Limits = limit.SingleTable{CustomLimit: c.cfg.DailyChangeLimit}
 	shared.FailureLog = slog.New(slog.DiscardHandler) // the authority's failure is that of the pass
 	shared.FirstLoadLevel = slog.LevelInfo
+	shared.CountStrays = func(string) int { return 0 }
 	shared.CheckSelfSigning = func(code string) error {
 		if c.cfg.Signer != nil {
 			return nil

@@ -37,7 +37,7 @@ var (
 var (
 	// connectorMarks are the words by which a connector says why it has set the status "other".
 	connectorMarks = []string{
-		HoldMarkWord, "missing", "by-person", "future", "unknown-status", "malformed", "twice",
+		HoldMarkWord, BadExpiryWord, "missing", "by-person", "future", "unknown-status", "malformed", "twice",
 		"other-authority", "no-licence", "bad-digest", "file-is-url", "unreadable-file",
 	}
 

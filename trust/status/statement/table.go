@@ -188,11 +188,19 @@ const HoldMarkWord = "unconfirmed"
 
 // IsHoldMark reports whether e is a hold mark: the status "other", with which a connector keeps a
 // licence indeterminate while its change waits for a person.
-func IsHoldMark(e *statuslog.Event) bool {
+func IsHoldMark(e *statuslog.Event) bool { return isConnectorMark(e, HoldMarkWord) }
+
+// BadExpiryWord is like HoldMarkWord, for the mark of a valid row whose expiry date is unreadable.
+const BadExpiryWord = "bad-time"
+
+// IsBadExpiryMark reports whether e is the status "other" with BadExpiryWord.
+func IsBadExpiryMark(e *statuslog.Event) bool { return isConnectorMark(e, BadExpiryWord) }
+
+func isConnectorMark(e *statuslog.Event, mark string) bool {
 	if e.Status != statuslog.StatusOther || !IsFromConnector(e.SourceStatusCode) {
 		return false
 	}
 
 	_, word, _ := strings.Cut(e.SourceStatusCode, ":")
-	return word == HoldMarkWord
+	return word == mark
 }

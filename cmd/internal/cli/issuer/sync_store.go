@@ -76,7 +76,7 @@ func (f *syncFlags) finishStorePass(c *cobra.Command, outcome *connector.PassOut
 		return cli.ExitCodeError(cli.ExitCouldNotRun)
 	case store.Waiting > 0:
 		return cli.ExitCodeError(cli.ExitRefused)
-	case outcome.Reported > 0, store.ValidStrays > 0:
+	case outcome.Reported > 0, store.ValidStrays > 0, f.failsForGaps(outcome):
 		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 

@@ -3,6 +3,8 @@ package authority
 import (
 	"errors"
 
+	"github.com/hutong-project/hutong/node/tools/connector/parse"
+
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
 )
 
@@ -54,7 +56,7 @@ func (a *Authority) logChangeOfFailure(err error) {
 	prevErr := a.attempts.err
 	hadFailed := prevErr != nil && !remote.IsTransient(prevErr) && !errors.Is(prevErr, remote.ErrLogChanged)
 	switch {
-	case a.attempts.hasDroppedOut && (!hadFailed || prevErr.Error() != err.Error()):
+	case a.attempts.hasDroppedOut && (!hadFailed || !isSameFailure(prevErr, err)):
 		a.logFailure(err)
 	case hadFailed && err == nil:
 		a.shared.FailureLog.Info("the authority no longer fails", "authority", a.code)
@@ -63,4 +65,9 @@ func (a *Authority) logChangeOfFailure(err error) {
 
 func (a *Authority) logFailure(err error) {
 	a.shared.FailureLog.Error(FailureMessage, "authority", a.code, "error", err)
+}
+
+// isSameFailure reports whether two errors have the same cause. The numbers of rows with unmapped words keep changing.
+func isSameFailure(a, b error) bool {
+	return a.Error() == b.Error() || (errors.Is(a, parse.ErrUnmappedStatus) && errors.Is(b, parse.ErrUnmappedStatus))
 }

@@ -44,6 +44,8 @@ type Shared struct {
 	NextSnapshotID func() uint64
 	// IsListed is [remote.Node.IsListed].
 	IsListed func(ctx context.Context, code string) (bool, error)
+	// CountStrays returns the number of licences in force without an authority that the given one should report.
+	CountStrays func(code string) int
 	// CheckSelfSigning returns an error if the connector cannot serve an authority that signs its own batches.
 	CheckSelfSigning func(code string) error
 
@@ -59,6 +61,7 @@ type Shared struct {
 	TrackSending func(countRows func() int) (onRow func())
 
 	lastLogReadID atomic.Uint64
+	summaries     summaryRoute
 }
 
 // An Authority keeps one authority's part of the log equal to its rows. It is safe for concurrent use.
@@ -83,6 +86,7 @@ type Authority struct {
 	agenda   agenda
 	attempts attempts
 	turns    listingTurns
+	summary  summaryState
 
 	confirmedCode   string      // the code that a person has confirmed, or ""
 	hold            *limit.Hold // as of the last round
@@ -98,7 +102,8 @@ type agenda struct {
 	isDue              bool // the next poll must read the log
 	awaitsRows         bool // a poll has read the log, so the authority sends after the next incremental read
 	awaitsComparison   bool // the authority has not stored the comparison that started last
-	requestsComparison bool // see finishPoll
+	requestsComparison bool // a poll has failed, or has found a change that only a comparison can accept
+	needsSummary       bool // a comparison has been stored since the last summary
 }
 
 // Open loads the state of an authority. The code is empty if the table has only one. Connect must be called

@@ -168,7 +168,7 @@ func (a *Authority) finishComparison(ctx context.Context, j *workers.Job, c *Com
 func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 	a.table.comparison = nil // until the whole result is stored
 	if a.store.IsFirstLoad() {
-		if err := c.read.CheckStatusWords(c.signs.HasManyUnmappedWords); err != nil {
+		if err := c.read.CheckStatusWords(); err != nil {
 			return err
 		}
 	}
@@ -186,6 +186,7 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 	a.recordEmptiness(c.read.Counts.Rows == 0)
 	a.sender.RestartBacklog(c.differences.HasBacklog)
 	a.turns.err = nil
+	a.agenda.needsSummary = true
 	a.table.recordComparison(c)
 	return nil
 }

@@ -96,6 +96,7 @@ func newOffline(t *testing.T) *offlineAuthority {
 		Zone:           trust.ChinaZone,
 		NextSnapshotID: n.reader.NextID,
 		IsListed:       func(_ context.Context, code string) (bool, error) { return code == listedAuthority, nil },
+		CountStrays:    func(string) int { return 0 },
 		Log:            log,
 		FailureLog:     log,
 		OnParsed:       func(int) {},

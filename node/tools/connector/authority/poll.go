@@ -124,7 +124,7 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 
 	prevPass := a.store.Pass
 	poll := compare.Poll{Result: changes, IgnoresValidRows: a.table.comparisonErr != nil}
-	misnamedCount, err := compare.StorePoll(ctx, a.store, poll, a.folder.RecordDropped)
+	doubts, err := compare.StorePoll(ctx, a.store, poll, a.folder.RecordDropped)
 	if a.store.Pass != prevPass {
 		a.agenda.isDue = true
 		a.agenda.needsReconcile = true
@@ -136,9 +136,12 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 	}
 
 	a.table.advanceCursor(share.Snapshot, changes.LatestChangeAt)
+	if doubts.HasLift && a.table.comparisonErr == nil {
+		a.agenda.requestsComparison = true
+	}
 
 	// Only a comparison shows whether these rows are additional, or have lost their proper names.
-	a.table.misnamedCount += misnamedCount
+	a.table.misnamedCount += doubts.MisnamedCount
 	maxMissing := a.shared.Limits.AuthorityLimits(a.store.Rows).Missing
 	if a.table.misnamedCount > maxMissing && a.table.comparisonErr == nil {
 		a.discardComparisons()

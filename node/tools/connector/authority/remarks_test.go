@@ -72,7 +72,7 @@ func TestRemarksHoldNothingBack(t *testing.T) {
 
 // The node drops a mark that package statement does not know, and the connector could then not lift its own status.
 func TestEveryMarkIsPublished(t *testing.T) {
-	marks := []rules.Problem{rules.ProblemByPerson, rules.ProblemUnconfirmed}
+	marks := []rules.Problem{rules.ProblemBadTime, rules.ProblemByPerson, rules.ProblemUnconfirmed}
 	for p := rules.ProblemFuture; p <= rules.ProblemMissing; p++ {
 		marks = append(marks, p)
 	}
@@ -81,6 +81,19 @@ func TestEveryMarkIsPublished(t *testing.T) {
 		e := statuslog.Event{Kind: statuslog.KindCredential, SourceStatusCode: "sync:" + mark.String()}
 		if err := statement.CheckRemarks(&e); err != nil {
 			t.Errorf("CheckRemarks(%q) = %v", e.SourceStatusCode, err)
+		}
+	}
+}
+
+// A verdict explains the first of these marks, so no other fault may get it.
+func TestMarkOfUnreadableDate(t *testing.T) {
+	for cells, want := range map[string]string{"soon,": "|sync:bad-time", ",soon": "|sync:malformed"} {
+		n := newOffline(t)
+		recorder := &remarkRecorder{Signer: n}
+		n.shared.Node.Signer = recorder
+		n.assertSync([]string{"expires", "effective"}, "a,valid,"+cells+" b,valid", "other [malformed]")
+		if !slices.Equal(recorder.remarks, []string{want}) {
+			t.Errorf("published remarks for %q = %q, want %q", cells, recorder.remarks, want)
 		}
 	}
 }

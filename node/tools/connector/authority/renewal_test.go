@@ -199,3 +199,18 @@ func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
 		},
 	}.runWithColumns(t, "expires", "digest")
 }
+
+// The table may say that a licence has expired, but only its date ends it, so that it can be renewed.
+func TestWordForExpired(t *testing.T) {
+	runInFakeTime(t, "steps", func(t *testing.T) {
+		n := newOffline(t)
+		n.shared.StatusWords = source.StatusWords{"过期": statuslog.StatusExpired}
+		for _, step := range []struct{ rows, want string }{
+			{"a,过期,2020-01-01 b,过期,2999-01-01 c,过期 d,valid", "other other valid+end [unknown-status]"},
+			{"a,正常,2999-01-01 b,过期,2020-01-01 c,过期 d,valid", "valid+end valid+end [unknown-status]"},
+		} {
+			time.Sleep(time.Second)
+			n.assertSync([]string{"expires"}, step.rows, step.want)
+		}
+	})
+}

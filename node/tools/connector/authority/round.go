@@ -48,7 +48,16 @@ func (a *Authority) sendChanges(ctx context.Context, j *workers.Job) error {
 		return remote.ErrLogChanged
 	}
 
-	return a.sendHeartbeatIfDue(ctx)
+	if err := a.sendHeartbeatIfDue(ctx); err != nil {
+		return err
+	}
+
+	// Until a person confirms it, the source's name may belong to a different table.
+	if sourceHold == nil || a.shared.IsDryRun {
+		a.updateSummary(ctx)
+	}
+
+	return nil
 }
 
 // refreshConfirmedCode reads the code that a person has confirmed.

@@ -20,6 +20,7 @@ type Status struct {
 	Sent         int
 	SentByStatus map[string]int // set by a dry run
 	Reported     int            // the lines of the report
+	Gaps         Gaps
 	Hold         *limit.Hold
 	IsStale      bool // the rows are older than the heartbeat interval
 	IsListing    bool // some valid rows still wait for their listing
@@ -83,6 +84,7 @@ func (a *Authority) publishStatus() {
 		Sent:         a.sender.SentCount(),
 		SentByStatus: a.sender.SentByStatus(),
 		Reported:     a.reportedCount,
+		Gaps:         a.summary.gaps,
 		Hold:         a.hold,
 		IsStale:      a.isStale(),
 		IsListing:    a.sender.HasBacklog(),

@@ -380,3 +380,31 @@ func TestCheckInfo(t *testing.T) {
 		})
 	}
 }
+
+// A poll cannot accept a change for the better if it may have missed other rows of the licence.
+func TestPolledLiftAsksForComparison(t *testing.T) {
+	for name, test := range map[string]struct {
+		before, after string
+		want          bool
+	}{
+		"a lifted suspension":      {"暂扣,", "正常,", true},
+		"a repaired date":          {"正常,soon", "正常,长期", true},
+		"a date that is still bad": {"正常,soon", "正常,soon", false},
+		"a suspension":             {"正常,", "暂扣,", false},
+	} {
+		n := newOffline(t)
+		export := func(cells string) polledTable {
+			rows := numberedRows(1, 1, "$ID,"+cells) + numberedRows(2, 9, "$ID,正常,")
+			return polledTable{exportOf("identifier,status,expires", rows)}
+		}
+
+		n.source = export(test.before)
+		trusttest.Must(0, n.refreshTableCopy())
+		trusttest.Must(0, n.reconcile(t.Context(), nil))
+		n.source = export(test.after)
+		trusttest.Must(0, n.refreshTableCopy())
+		if got := n.currentStatus().NeedsOneComparison; got != test.want {
+			t.Errorf("%s: NeedsOneComparison = %t, want %t", name, got, test.want)
+		}
+	}
+}

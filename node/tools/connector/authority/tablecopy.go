@@ -37,6 +37,7 @@ type storedComparison struct {
 	source.ReadResult
 	info        *remote.Authority // as it was before the table was read
 	counts      parse.Counts
+	census      parse.Census
 	orphanCount int
 	signs       limit.Signs
 }
@@ -64,6 +65,7 @@ func (t *tableCopy) recordComparison(c *Comparison) {
 		ReadResult:  c.read.ReadResult,
 		info:        c.info,
 		counts:      c.read.Counts,
+		census:      c.read.Census,
 		orphanCount: c.differences.OrphanCount,
 		signs:       c.signs,
 	}

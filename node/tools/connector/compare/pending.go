@@ -45,23 +45,39 @@ type Poll struct {
 	IgnoresValidRows bool
 }
 
+// Doubts holds what a poll has found, and only a comparison can settle.
+type Doubts struct {
+	MisnamedCount int // the new rows with a doubtful name
+	// HasLift is set if a row has become valid, but the poll may have missed other rows of its licence.
+	HasLift bool
+}
+
 // StorePoll makes the rows of a poll pending if they say something new. If it stores any, it starts a new pass.
-// It returns the number of new rows with a doubtful name.
-func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFunc) (misnamedCount int, _ error) {
+func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFunc) (doubts Doubts, _ error) {
 	err := storeRows(ctx, store, poll.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
 		r.SetReadTime(poll.AsOf.UnixMicro())
 		stored := w.lookup(r.Key)
 		isUsable := r.PrepareIncremental(stored.latest())
+		if !isUsable && isLift(r, stored.latest()) {
+			doubts.HasLift = true
+		}
+
 		if !isUsable || (poll.IgnoresValidRows && r.Status == statuslog.StatusValid) {
 			return
 		}
 
-		misnamedCount += CountNewMisnamedRows(r, stored.latest())
+		doubts.MisnamedCount += CountNewMisnamedRows(r, stored.latest())
 		next, hasChanged := w.inherit(r, stored)
 		w.write(r, &next, stored, hasChanged)
 	})
 
-	return misnamedCount, err
+	return doubts, err
+}
+
+// isLift reports whether r would let a licence pass again whose stored row is prev.
+func isLift(r, prev *rules.Row) bool {
+	isSound := r.NamesValidLicence() && !r.HasBadExpires
+	return isSound && !prev.NamesValidLicence() && !prev.ImpliedByHigherVersion
 }
 
 // CountNewMisnamedRows returns how many source rows with a doubtful name r adds to prev, which may be nil.

@@ -36,7 +36,7 @@ type Differences struct {
 }
 
 // Table compares all rows of an authority with its store. The caller must close the rows of both read and the
-// result. It changes nothing but the backlog, so it may run beside the store's owner.
+// result. It changes nothing but the backlog and read.Census, so it may run beside the store's owner.
 func Table(ctx context.Context, store *state.Store, read *parse.Result, basis Basis) (*Differences, error) {
 	v := store.NewView()
 	now := trust.TimeOf(time.Now())
@@ -48,7 +48,7 @@ func Table(ctx context.Context, store *state.Store, read *parse.Result, basis Ba
 		result:  &Differences{Rows: store.NewSorter(), asOf: read.AsOf, basis: basis},
 	}
 
-	err := c.compareRows(ctx, read.Rows)
+	err := c.compareRows(ctx, read)
 	if err == nil {
 		c.result.OrphanCount, err = c.orphans.finish(ctx, c.result.Rows.Add)
 	}
@@ -72,17 +72,22 @@ type comparer struct {
 }
 
 // compareRows walks the rows of the table and the stored rows together, in the order of their keys.
-func (c *comparer) compareRows(ctx context.Context, tableRows *state.Sorter) error {
+func (c *comparer) compareRows(ctx context.Context, read *parse.Result) error {
 	stored := newStoredRows(c.view)
 	defer stored.close()
 
-	for group, err := range tableRows.Groups(ctx) {
+	for group, err := range read.Rows.Groups(ctx) {
 		if err != nil {
 			return err
 		}
 
 		r := rules.MergeRows(group)
 		r.SetReadTime(c.result.asOf.UnixMicro())
+		if r.Flaw == rules.ProblemTwice {
+			for i := range group {
+				read.Census.Block(&group[i], rules.ProblemTwice, c.now)
+			}
+		}
 
 		for stored.peek() != nil && stored.peek().Key.Less(r.Key) {
 			if err := c.compareMissingRow(stored.next()); err != nil {

@@ -129,8 +129,6 @@ type Signs struct {
 	LooksTruncated bool
 	// IsMostlyAdverse is set if most rows of the first loads are adverse, as after a wrong mapping.
 	IsMostlyAdverse bool
-	// HasManyUnmappedWords is set if the column status is probably the wrong column.
-	HasManyUnmappedWords bool
 }
 
 // A ShareSize counts the rows of one authority.

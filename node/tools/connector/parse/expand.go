@@ -44,7 +44,7 @@ func (p *parser) expandRow(sourceRow *source.Row, file *sealedFile, visit func(r
 	}
 
 	ranges := file.Ranges
-	status, _ := p.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
+	status, _ := p.parseStatus(sourceRow)
 	if status != statuslog.StatusValid {
 		ranges = unionDigests(file.seenRanges, ranges) // a file that was replaced is still in somebody's hands
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Config holds what the meaning of a row depends on.
@@ -44,8 +45,9 @@ type Result struct {
 	Rows           *state.Sorter
 	Counts         Counts
 	LatestChangeAt int64 // in Unix microseconds
+	Census         Census
 
-	unmappedWords map[string]bool // see parser.unmappedWords
+	unmappedWords, tableWords source.UnmappedWords // see snapshot.Snapshot for the latter
 }
 
 // Share parses an authority's rows of a snapshot that has no error. The caller must close the rows. Calls may run
@@ -64,7 +66,9 @@ func Share(ctx context.Context, cfg Config, share snapshot.Share) (*Result, erro
 			ReadResult:     share.ReadResult,
 			Rows:           cfg.Store.NewSorter(),
 			LatestChangeAt: share.LatestChangeAt,
-			unmappedWords:  p.unmappedWords,
+			Census:         newCensus(),
+			unmappedWords:  source.UnmappedWords{},
+			tableWords:     share.UnmappedWords,
 		},
 	}
 	prefetcher := filePrefetcher{parser: p, emit: c.add, maxQueued: 4 * runtime.GOMAXPROCS(0)}
@@ -87,15 +91,14 @@ func Share(ctx context.Context, cfg Config, share snapshot.Share) (*Result, erro
 
 func newParser(ctx context.Context, cfg Config) *parser {
 	return &parser{
-		authority:     cfg.Authority,
-		subjectKeys:   cfg.Authority.Shared.SubjectKeys,
-		sourceName:    cfg.SourceName,
-		statusWords:   cfg.StatusWords,
-		zone:          cfg.Zone,
-		now:           time.Now(),
-		store:         cfg.Store,
-		isListed:      func(code string) (bool, error) { return cfg.IsListed(ctx, code) },
-		unmappedWords: map[string]bool{},
+		authority:   cfg.Authority,
+		subjectKeys: cfg.Authority.Shared.SubjectKeys,
+		sourceName:  cfg.SourceName,
+		statusWords: cfg.StatusWords,
+		zone:        cfg.Zone,
+		now:         time.Now(),
+		store:       cfg.Store,
+		isListed:    func(code string) (bool, error) { return cfg.IsListed(ctx, code) },
 	}
 }
 
@@ -123,7 +126,9 @@ func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
 
 	hasIdentifier := identifierCell != "" || (file != nil && file.identifier != "")
 	before := *counts // one source row may expand to several rows, but counts once
-	return c.parser.expandRow(sourceRow, file, func(r rules.Row) error {
+	var entry censusEntry
+	err := c.parser.expandRow(sourceRow, file, func(r rules.Row) error {
+		c.parser.addToEntry(&entry, &r)
 		if r.NamesValidLicence() {
 			counts.Valid = before.Valid + 1
 		}
@@ -139,6 +144,19 @@ func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
 		c.result.LatestChangeAt = max(c.result.LatestChangeAt, min(r.StatusChangedAt, c.parser.now.UnixMicro()))
 		return c.result.Rows.Add(&r)
 	})
+
+	status, isKnownStatus := c.parser.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
+	if !isKnownStatus && entry.hasName { // a total or a signature below the table has none, and --map would not help
+		c.result.unmappedWords.Add(sourceRow)
+	}
+
+	// A licence whose status is unreadable is turned away too, unless it has expired.
+	mayBeValid := status == statuslog.StatusValid || (entry.hasName && entry.problem == rules.ProblemUnknownStatus)
+	if mayBeValid && !entry.hasExpired {
+		c.result.Census.add(&entry)
+	}
+
+	return err
 }
 
 func (c *collector) reportProgress() {

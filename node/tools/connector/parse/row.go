@@ -33,8 +33,6 @@ type parser struct {
 	store       *state.Store                         // for its file records
 	logView     *state.View                          // nil if the log has no events
 	isListed    func(authority string) (bool, error) // whether the trust list has an anchor for it
-
-	unmappedWords map[string]bool // stops growing above source.MaxUnmappedWords
 }
 
 // parse converts a source row. It fails only on a configuration error, which is likely to affect
@@ -49,7 +47,7 @@ func (p *parser) parse(
 		r.Reason = reason
 	}
 
-	status, isKnownStatus := p.statusWords.Parse(fields[source.ColumnStatus])
+	status, isKnownStatus := p.parseStatus(sourceRow)
 	if !isKnownStatus || sourceRow.Malformed {
 		status = statuslog.StatusOther
 	}
@@ -70,11 +68,6 @@ func (p *parser) parse(
 		r.ExpiryChangedAt = rules.UnknownChangeTime
 	} else {
 		p.parseTimes(sourceRow, &r)
-
-		// A total or a signature below the table names no licence, and --map would not repair it.
-		if !isKnownStatus && !r.IsUnnamed() && len(p.unmappedWords) <= source.MaxUnmappedWords {
-			p.unmappedWords[fields[source.ColumnStatus]] = true
-		}
 	}
 
 	if r.Key.Kind() != statuslog.KindCredential && !p.wouldNodeAccept(r) {
@@ -93,6 +86,19 @@ func (p *parser) parse(
 	}
 
 	return r, nil
+}
+
+// parseStatus returns the status of a source row, and reports whether it is known.
+func (p *parser) parseStatus(sourceRow *source.Row) (_ statuslog.Status, isKnown bool) {
+	status, isKnown := p.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
+	switch {
+	case status != statuslog.StatusExpired:
+		return status, isKnown
+	case sourceRow.HasExpired(p.zone, p.now): // the date ends the licence, and a later one renews it
+		return statuslog.StatusValid, true
+	}
+
+	return statuslog.StatusOther, false // the word contradicts the date
 }
 
 // wouldNodeAccept reports whether a node would accept the event of r.

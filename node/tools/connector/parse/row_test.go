@@ -279,8 +279,8 @@ func TestSubjectOfALicenceKey(t *testing.T) {
 
 func TestUnmappedWordsWithPersonalNumberAreNotQuoted(t *testing.T) {
 	for _, number := range []string{"11010519491231002X", "13800138000"} {
-		result := Result{unmappedWords: map[string]bool{number: true, "张伟": true}}
-		err := result.CheckStatusWords(false)
+		result := Result{unmappedWords: source.UnmappedWords{number: 1, "张伟": 1}}
+		err := result.CheckStatusWords()
 		if !errors.Is(err, ErrUnmappedStatus) || strings.Contains(err.Error(), `"`) {
 			t.Errorf("CheckStatusWords() with %s = %v, want ErrUnmappedStatus without any word", number, err)
 		}

@@ -19,14 +19,18 @@ var ErrUnmappedStatus = errors.New("nothing was sent, because the first load con
 var longNumberPattern = regexp.MustCompile(`(\p{Nd}[ -]?){7}`)
 
 // CheckStatusWords returns an ErrUnmappedStatus if some row has a status word that is not mapped. The error quotes
-// the words, unless they may be personal data. tableHasManyWords says that the rest of the table suggests so.
-func (r *Result) CheckStatusWords(tableHasManyWords bool) error {
-	words := r.unmappedWords
-	if len(words) == 0 {
+// the words of the whole table with their numbers of rows, unless they may be personal data.
+func (r *Result) CheckStatusWords() error {
+	if len(r.unmappedWords) == 0 {
 		return nil
 	}
 
-	if len(words) > source.MaxUnmappedWords || tableHasManyWords {
+	words := r.unmappedWords
+	if r.tableWords != nil {
+		words = r.tableWords
+	}
+
+	if len(words) > source.MaxUnmappedWords {
 		return fmt.Errorf("%w: more than %d distinct words; check that the column contains the status",
 			ErrUnmappedStatus, source.MaxUnmappedWords)
 	}
@@ -38,7 +42,7 @@ func (r *Result) CheckStatusWords(tableHasManyWords bool) error {
 				ErrUnmappedStatus)
 		}
 
-		quotedWords = append(quotedWords, fmt.Sprintf("%.16q", word))
+		quotedWords = append(quotedWords, fmt.Sprintf("%.16q (%d)", word, words[word]))
 	}
 
 	return fmt.Errorf("%w: %s; map each word with --map WORD=STATUS",

@@ -139,3 +139,12 @@ func (s *Session) Heartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) 
 
 	return profile, nil
 }
+
+// PushSummary sends the summary of the authority's source.
+func (s *Session) PushSummary(ctx context.Context, summary api.SourceSummary) error {
+	_, err := callWithRetry(ctx, s.node, func() (struct{}, error) {
+		return struct{}{}, s.node.Client.PushSummary(ctx, s.token, summary)
+	})
+
+	return err
+}

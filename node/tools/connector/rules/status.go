@@ -78,6 +78,10 @@ func (r *Row) desiredRow() Row {
 	}
 
 	desired := Row{Key: r.Key, Status: r.desiredStatus(), SourceStatus: r.defect().String()}
+	if r.defect() == ProblemMalformed && r.HasBadExpires && !r.HasBadEffective {
+		desired.SourceStatus = statement.BadExpiryWord
+	}
+
 	if r.IsOrphan {
 		desired.EffectiveAt = r.EffectiveAt
 	}
@@ -204,9 +208,9 @@ func (r *Row) isProvablyLaterThan(e *statuslog.Entry) bool {
 
 // isCausedByRowDefect reports whether the connector sent e because of a defect of the row, such as
 // its absence, and not because of its status. The source has no time for such a defect, so the
-// event ends when the defect does, without a comparison of times.
+// event ends when the defect does, without a comparison of times. See newStopMark for ProblemByPerson.
 func isCausedByRowDefect(e *statuslog.Entry) bool {
-	return isCausedBy(e, ProblemMissing, ProblemTwice, ProblemMalformed, ProblemByPerson) // see newStopMark
+	return isCausedBy(e, ProblemMissing, ProblemTwice, ProblemMalformed, ProblemBadTime, ProblemByPerson)
 }
 
 // mayBeCausedByExport reports whether a garbled export may have caused e. Neither the fault nor its

@@ -68,16 +68,9 @@ func selectRows(ctx context.Context, cfg *Config) (groups []*group, rowCount int
 
 // isAdverse reports whether a cell is a known word for a status other than valid. An unknown word
 // may mean valid, since the words are usually mapped only after the first dry run.
-func isAdverse(statusByWord map[string]statuslog.Status, cell string) bool {
-	status := cmp.Or(statusByWord[cell], statusByWord[sheet.Compact(cell)])
-	for _, word := range []string{sheet.Word(cell), strings.TrimPrefix(sheet.Word(cell), "已")} {
-		// Each system gives digits its own meaning.
-		if status == 0 && strings.Trim(word, "0123456789") != "" {
-			status, _ = statuslog.ParseStatus(word)
-		}
-	}
-
-	return status != 0 && status != statuslog.StatusValid
+func isAdverse(words source.StatusWords, cell string) bool {
+	status, isKnown := words.Parse(cell)
+	return isKnown && status != statuslog.StatusValid
 }
 
 // keyOf returns a row's key, and its identifier if that is regular. The authority becomes the name of

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/issuing/statustable"
@@ -20,8 +21,8 @@ import (
 type Router interface {
 	// Route returns the code of the authority that a row belongs to, and whether that authority is connected.
 	Route(context.Context, *source.Row) (code string, isConnected bool, _ error)
-	// Check returns an error if a snapshot that has been read completely cannot be used.
-	Check(*Snapshot) error
+	// Finish is called when all rows have been read. It returns an error if the snapshot cannot be used.
+	Finish(*Snapshot) error
 }
 
 var errAuthorityColumn = errors.New("the table has the column \"authority\"; connect all its authorities with --profiles, or return only one authority's rows and drop that column")
@@ -38,8 +39,8 @@ func (SingleRouter) Route(_ context.Context, row *source.Row) (code string, isCo
 	return "", true, nil
 }
 
-// Check implements Router.
-func (SingleRouter) Check(*Snapshot) error { return nil }
+// Finish implements Router.
+func (SingleRouter) Finish(*Snapshot) error { return nil }
 
 // A StrayCount counts rows of a store that belong to no connected authority. Nothing is sent for them.
 type StrayCount struct {
@@ -63,6 +64,7 @@ var (
 // StoreConfig describes the authorities of a store.
 type StoreConfig struct {
 	StatusWords source.StatusWords
+	Zone        *time.Location // of the times that have none
 	IsConnected func(code string) bool
 	// IsListed reports whether the trust list has an anchor for an authority.
 	IsListed func(ctx context.Context, code string) (bool, error)
@@ -75,7 +77,8 @@ type StoreRouter struct {
 	hasAuthorityColumn bool
 	adverseCounts      map[string]*int // by code
 	strays             map[string]StrayCount
-	unmappedWords      map[string]bool // stops growing above source.MaxUnmappedWords
+	straysInForce      int
+	unmappedWords      source.UnmappedWords
 }
 
 // NewStoreRouter returns a router for one read.
@@ -84,37 +87,34 @@ func NewStoreRouter(cfg StoreConfig) *StoreRouter {
 		cfg:           cfg,
 		adverseCounts: map[string]*int{},
 		strays:        map[string]StrayCount{},
-		unmappedWords: map[string]bool{},
+		unmappedWords: source.UnmappedWords{},
 	}
 }
 
 // Route implements Router.
 func (r *StoreRouter) Route(ctx context.Context, row *source.Row) (code string, isConnected bool, err error) {
 	r.hasAuthorityColumn = r.hasAuthorityColumn || row.HasAuthorityColumn
-	word := row.Fields[source.ColumnStatus]
-	status, isKnownStatus := r.cfg.StatusWords.Parse(word)
-	if !isKnownStatus && !r.HasManyUnmappedWords() {
-		r.unmappedWords[word] = true
-	}
-
 	if code, err = r.findOwner(ctx, row); err != nil {
 		return "", false, err
 	}
 
-	if !r.cfg.IsConnected(code) {
-		r.countStray(code, isKnownStatus && status == statuslog.StatusValid && !row.Malformed)
-		return code, false, nil
-	}
-
-	if isKnownStatus && status != statuslog.StatusValid {
+	status, isKnownStatus := r.cfg.StatusWords.Parse(row.Fields[source.ColumnStatus])
+	isConnected = r.cfg.IsConnected(code)
+	switch {
+	case !isConnected:
+		r.countStray(code, row, isKnownStatus && status == statuslog.StatusValid && !row.Malformed)
+	case !isKnownStatus:
+		r.unmappedWords.Add(row)
+	case status != statuslog.StatusValid && status != statuslog.StatusExpired:
 		r.countAdverse(code)
 	}
 
-	return code, true, nil
+	return code, isConnected, nil
 }
 
-// Check implements Router.
-func (r *StoreRouter) Check(s *Snapshot) error {
+// Finish implements Router.
+func (r *StoreRouter) Finish(s *Snapshot) error {
+	s.UnmappedWords = r.unmappedWords
 	switch {
 	case s.TotalRows == 0:
 		return nil
@@ -171,7 +171,7 @@ func issuerPart(cell string) string {
 	return issuer
 }
 
-func (r *StoreRouter) countStray(code string, isValid bool) {
+func (r *StoreRouter) countStray(code string, row *source.Row, isValid bool) {
 	_, isCounted := r.strays[code]
 	if !isCounted && (len(r.strays) >= maxStrayCodes || !isSafeToQuote(code)) {
 		code = ""
@@ -185,6 +185,9 @@ func (r *StoreRouter) countStray(code string, isValid bool) {
 	}
 
 	r.strays[code] = count
+	if isValid && !row.HasExpired(r.cfg.Zone, time.Now()) {
+		r.straysInForce++
+	}
 }
 
 // isSafeToQuote reports whether a cell is certainly a credit code. Some identity numbers pass for one.
@@ -214,7 +217,5 @@ func (r *StoreRouter) Strays() []StrayCount {
 	return strays
 }
 
-// HasManyUnmappedWords reports whether the column status is probably the wrong column.
-func (r *StoreRouter) HasManyUnmappedWords() bool {
-	return len(r.unmappedWords) > source.MaxUnmappedWords
-}
+// StraysInForce returns the number of strays that say valid and have not expired.
+func (r *StoreRouter) StraysInForce() int { return r.straysInForce }

@@ -48,6 +48,8 @@ type Snapshot struct {
 	Since          time.Time // zero for the whole table
 	TotalRows      int       // includes the rows that belong to nobody
 	LatestChangeAt int64     // in Unix microseconds
+	// UnmappedWords covers all authorities of a store, because one mapping applies to them. Otherwise it is nil.
+	UnmappedWords source.UnmappedWords
 
 	shares    map[string]*Share // has no entry for an authority without rows
 	spillFile *spill.File
@@ -81,7 +83,7 @@ func (r *Reader) fill(ctx context.Context, s *Snapshot, router Router) (err erro
 		return err
 	}
 
-	if err := router.Check(s); err != nil {
+	if err := router.Finish(s); err != nil {
 		return err
 	}
 

@@ -32,6 +32,7 @@ var (
 // newRouter returns the router of a store with two connected authorities.
 func newRouter() *StoreRouter {
 	return NewStoreRouter(StoreConfig{
+		Zone:        trust.ChinaZone,
 		IsConnected: func(code string) bool { return code == firstCode || code == secondCode },
 		IsListed:    func(_ context.Context, code string) (bool, error) { return code == withoutProfile, nil },
 	})
@@ -218,10 +219,10 @@ func TestRouterBoundsWhatItRemembers(t *testing.T) {
 
 	route(withoutProfile, "正常")
 	for i := range 2 * source.MaxUnmappedWords {
-		route("", fmt.Sprint("word ", i))
+		route(firstCode, fmt.Sprint("word ", i))
 	}
 
-	if len(r.unmappedWords) != source.MaxUnmappedWords+1 || r.unmappedWords["正常"] {
+	if len(r.unmappedWords) != source.MaxUnmappedWords+1 || r.unmappedWords["正常"] > 0 {
 		t.Errorf("unmapped words = %v, want the first %d", r.unmappedWords, source.MaxUnmappedWords+1)
 	}
 

@@ -1,0 +1,88 @@
+package model_test
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const summariesPath = "/v1/authority/summaries"
+
+// Each licence whose row says valid either passes, or is counted with its cause.
+func TestStoreCountsWhatIsTurnedAway(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		w.runOnce()
+		w.stateAsOfficer("suspended", 1, 0)
+		w.stateAsOfficer("revoked", 2, 0)
+		w.setStatus("gibberish", 3, 0)
+		w.setStatus("revoked", 4, 0)
+		w.sleep(time.Second)
+		w.runOnce()
+
+		passing := 0
+		for authority := range storeAuthorityCount {
+			for serial := range licencesPerAuthority {
+				if w.judge(licenceRef{authority, serial}).Result == verdict.Valid {
+					passing++
+				}
+			}
+		}
+
+		gaps := w.outcome.Gaps
+		want := map[string]int{"by-person": 1, "final": 1, "unknown-status": 1}
+		if !maps.Equal(gaps.Problems, want) || gaps.InForce-gaps.TurnedAway != passing {
+			t.Errorf("gaps = %+v while %d licences pass, want the problems %v", gaps, passing, want)
+		}
+	})
+}
+
+func TestStoreSendsSummariesOnlyWithNews(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		countSummaries := func() int { return w.requestCounts[summariesPath] }
+		w.start()
+		for _, step := range []struct {
+			name     string
+			change   func()
+			duration time.Duration
+			want     int
+		}{
+			{"the first comparison", func() {}, time.Minute, storeAuthorityCount},
+			{"a suspension", func() { w.setStatus("suspended", 1, 0) }, storeInterval, 0},
+			{"a bad row", func() { w.setStatus("gibberish", 2, 0) }, storeInterval, 1},
+			{"an hour", func() {}, time.Hour, storeAuthorityCount},
+		} {
+			step.change()
+			if got := w.countDuring(step.duration, countSummaries); got != step.want {
+				t.Errorf("summaries after %s = %d, want %d", step.name, got, step.want)
+			}
+		}
+	})
+}
+
+func TestStoreHungSummaryHoldsNothingBack(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		w.hangsOnSummaries = true
+		w.startAndLoad()
+		w.setStatus("revoked", 7, 0)
+		w.sleep(3 * time.Second)
+		w.assertResult("invalid", 7, 0)
+
+		w.sleep(2 * storeInterval)
+		for authority := range storeAuthorityCount {
+			w.assertResult("valid", authority, 1)
+		}
+
+		if got := strings.Count(w.logText(), "cannot report"); got != 1 {
+			t.Errorf("the log has %d warnings about summaries, want 1:\n%s", got, w.logText())
+		}
+
+		w.change(func() { w.hangsOnSummaries = false })
+		got := w.countDuring(storeInterval, func() int { return w.requestCounts[summariesPath] })
+		if got < storeAuthorityCount {
+			t.Errorf("summaries after the recovery = %d, want one for each authority", got)
+		}
+	})
+}

@@ -1,0 +1,140 @@
+package parse
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Census counts the source rows whose licences are in force: they say valid, and have not expired. Each is counted
+// once, by the problem that keeps it from passing, or else by its type.
+type Census struct {
+	problems map[rules.Problem]int
+	types    map[string]*int // by the type code in the identifier; "" if there is none
+}
+
+// maxCensusTypes bounds the memory for a column of garbage. Further types count as "".
+const maxCensusTypes = 1000
+
+func newCensus() Census { return Census{problems: map[rules.Problem]int{}, types: map[string]*int{}} }
+
+// Clone returns a copy that does not change with c.
+func (c Census) Clone() Census {
+	clone := Census{problems: maps.Clone(c.problems), types: make(map[string]*int, len(c.types))}
+	for code, count := range c.types {
+		clone.types[code] = new(*count)
+	}
+
+	return clone
+}
+
+// Summary returns the counts as a node takes them, without the name of the source.
+func (c Census) Summary() api.SourceSummary {
+	summary := api.SourceSummary{Problems: map[string]int{}, Types: map[string]int{}}
+	for problem, count := range c.problems {
+		summary.Problems[problem.String()] = count
+	}
+
+	for code, count := range c.types {
+		if *count > 0 {
+			summary.Types[code] = *count
+		}
+	}
+
+	return summary
+}
+
+// Block records a problem that only the other rows or the log can show. It does nothing unless r, a row as it was
+// parsed, stands for a source row that has been counted by its type.
+func (c Census) Block(r *rules.Row, problem rules.Problem, now trust.Time) {
+	isBareFile := r.AffirmsFile && (r.UsesLicenceKey || r.LicenceSubjects == nil)
+	isLicence := r.Key.Kind() == statuslog.KindCredential && !isDerived(r)
+	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.IsMissing
+	isCounted := (isLicence || isBareFile) && isSound
+	if !isCounted || hasExpired(r, now) {
+		return
+	}
+
+	if count := c.types[typeOf(r)]; count != nil && *count > 0 { // a poll may have added the row since
+		*count--
+		c.problems[problem]++
+	}
+}
+
+func (c Census) add(entry *censusEntry) {
+	if entry.problem != 0 {
+		c.problems[entry.problem]++
+		return
+	}
+
+	code := entry.typeCode
+	if c.types[code] == nil && len(c.types) >= maxCensusTypes {
+		code = ""
+	}
+
+	if c.types[code] == nil {
+		c.types[strings.Clone(code)] = new(0) // code may point into a large buffer
+	}
+
+	*c.types[code]++
+}
+
+// A censusEntry is what the rows of one source row have in common.
+type censusEntry struct {
+	hasName    bool // some row names a licence or a file of the authority
+	hasExpired bool
+	typeCode   string
+	problem    rules.Problem // the worst that keeps the licence from passing, or 0
+}
+
+// addToEntry adds one of the rows to which a source row expands.
+func (p *parser) addToEntry(entry *censusEntry, r *rules.Row) {
+	entry.hasName = entry.hasName || !r.IsUnnamed()
+	if isDerived(r) {
+		return
+	}
+
+	entry.hasExpired = entry.hasExpired || hasExpired(r, trust.TimeOf(p.now))
+	entry.typeCode = cmp.Or(entry.typeCode, typeOf(r))
+	entry.problem = max(entry.problem, p.blockingFlaw(r))
+}
+
+// blockingFlaw returns the flaw of r if that keeps its licence from passing, and otherwise 0.
+func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
+	switch {
+	case r.Flaw.LeavesStatusUnknown():
+		return r.Flaw
+	case r.HasBadExpires:
+		return rules.ProblemBadTime
+	case r.AffirmsFile && r.Flaw >= rules.ProblemBadTime && !p.isAffirmed(r): // only a first affirmation waits
+		return r.Flaw
+	}
+
+	return 0
+}
+
+func (p *parser) isAffirmed(r *rules.Row) bool { return p.logView != nil && p.logView.IsAffirmed(r) }
+
+// isDerived reports whether r is only the licence key or a lower version of its source row.
+func isDerived(r *rules.Row) bool { return r.IsLicenceKey() || r.ImpliedByHigherVersion }
+
+func hasExpired(r *rules.Row, now trust.Time) bool {
+	return !r.ExpiresAt.IsZero() && r.ExpiresAt <= now
+}
+
+// typeOf returns the type code in the name of r, or "" if that name is no 证照标识.
+func typeOf(r *rules.Row) string {
+	parts, hasRoot := strings.CutPrefix(r.Name, identifier.RootOID+".")
+	if !hasRoot || r.Version == 0 || r.Key.Kind() != statuslog.KindCredential {
+		return ""
+	}
+
+	code, _, _ := strings.Cut(parts, ".")
+	return code
+}
