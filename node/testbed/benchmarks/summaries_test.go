@@ -35,6 +35,7 @@ func BenchmarkSummaries(b *testing.B) {
 	for _, authorityCount := range selectSizes(20, 10_000) {
 		b.Run(fmt.Sprintf("authorities=%d", authorityCount), func(b *testing.B) {
 			s := startSummarySite(b, authorityCount)
+			s.measure(b, operatorPagePaths) // lets the node finish its work on the new trust list
 			before := s.measure(b, operatorPagePaths)
 			s.forEachAuthority(b, s.sendSummary)
 			after := s.measure(b, append(slices.Clone(operatorPagePaths), "/v1/gaps?limit=0"))

@@ -40,9 +40,7 @@ func TestWhatTheRegisterChooses(t *testing.T) {
 	}
 
 	addRenewal := func(w *renewalWorld) {
-		template := w.renewalTemplate()
-		template.CRLAddresses = nil
-		w.addLicence(licence{signer: w.ca.Issue(w.t, template), authority: bureauCode})
+		w.addLicence(licence{signer: w.ca.Issue(w.t, w.renewalTemplate()), authority: bureauCode})
 	}
 
 	for _, test := range []struct {
