@@ -209,8 +209,7 @@ func TestHistoryWordsTheConnectorsEvents(t *testing.T) {
 
 	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(browsertest.AddToken(t, n, "li", police.Code))
-	p.WaitFor(`!!document.querySelector("#q")`)
-	p.Eval(fmt.Sprintf(`document.querySelector("#q").value = %q; document.querySelector("#q").form.requestSubmit()`, id), nil)
+	scanIntoSearch(p, id)
 	p.WaitForText(".story", "连接器：数据表中没有该证照的行")
 	if got := p.Text(".story"); !strings.Contains(got, "登记证照") || strings.Contains(got, "1970") {
 		t.Errorf("the history = %q, want a listing and no date in 1970", got)
