@@ -209,7 +209,10 @@ func TestHistoryWordsTheConnectorsEvents(t *testing.T) {
 
 	p := browsertest.Open(t, browsertest.ConsoleURL(n, "issue.html"))
 	p.SignIn(browsertest.AddToken(t, n, "li", police.Code))
-	scanIntoSearch(p, id)
+	p.WaitFor(`!!document.querySelector("#q")`)
+	p.Press("查找") // makes the field editable
+	p.Fill("#q", id)
+	p.Press("查找")
 	p.WaitForText(".story", "连接器：数据表中没有该证照的行")
 	if got := p.Text(".story"); !strings.Contains(got, "登记证照") || strings.Contains(got, "1970") {
 		t.Errorf("the history = %q, want a listing and no date in 1970", got)

@@ -14,12 +14,9 @@ import { explainError } from "./labels.js";
 import { callAPI, loadProfile, profile } from "./requests.js";
 import { linkToList, navigate, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
-import { loadTasks, worstImpact } from "./standing.js";
+import { gapKinds, loadTasks, worstImpact } from "./standing.js";
 
 const refreshIntervalMs = 10_000;
-
-// The kinds of the tasks whose details are in the report on the licences in force.
-const gapKinds = ["types", "rows"];
 
 /** Shows the Home screen and refreshes it periodically. */
 export async function homeScreen({ page, show, signal }) {
