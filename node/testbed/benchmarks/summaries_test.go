@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -29,8 +30,8 @@ var operatorPagePaths = []string{
 
 // BenchmarkSummaries compares a node before and after each authority of a store has sent a summary with
 // five types and two problems. It reports the ratios of the median times of the operator's page and of
-// `hutong doctor`, and that of the memory of the node after a restart and these requests. The page
-// without summaries does not request the report.
+// `hutong doctor`, of the node's CPU time for each, and of its memory after a restart and these
+// requests. The page without summaries does not request the report.
 func BenchmarkSummaries(b *testing.B) {
 	for _, authorityCount := range selectSizes(20, 10_000) {
 		b.Run(fmt.Sprintf("authorities=%d", authorityCount), func(b *testing.B) {
@@ -49,6 +50,8 @@ func BenchmarkSummaries(b *testing.B) {
 			b.ReportMetric(after.page.Seconds()/before.page.Seconds(), "page/without")
 			b.ReportMetric(after.doctor.Seconds(), "doctor-s")
 			b.ReportMetric(after.doctor.Seconds()/before.doctor.Seconds(), "doctor/without")
+			b.ReportMetric(after.pageCPU.Seconds()/before.pageCPU.Seconds(), "page-cpu/without")
+			b.ReportMetric(after.doctorCPU.Seconds()/before.doctorCPU.Seconds(), "doctor-cpu/without")
 			b.ReportMetric(after.memoryBytes, "memory-B")
 			b.ReportMetric(after.memoryBytes/before.memoryBytes, "memory/without")
 			b.ReportMetric(0, "ns/op")
@@ -111,8 +114,9 @@ func (s *summarySite) sendSummary(b *testing.B, a *trusttest.Authority) error {
 }
 
 type summaryCosts struct {
-	page, doctor time.Duration
-	memoryBytes  float64
+	page, doctor       time.Duration
+	pageCPU, doctorCPU time.Duration // of the node, which other work on the machine disturbs less
+	memoryBytes        float64
 }
 
 // measure restarts the node first, so that its memory does not depend on what it has done before.
@@ -122,11 +126,16 @@ func (s *summarySite) measure(b *testing.B, pagePaths []string) (costs summaryCo
 	waitForReady(b, s.homeNode)
 	waitForIdle(s.homeNode)
 
+	pids := pidsOf([]*localnet.Node{s.homeNode})
+	stopTimer := startCPUTimer(pids)
 	costs.page = medianTime(func() {
 		for _, path := range pagePaths {
 			s.get(b, path)
 		}
 	})
+	costs.pageCPU = stopTimer()
+
+	stopTimer = startCPUTimer(pids)
 	costs.doctor = medianTime(func() {
 		// The exit code depends on the findings.
 		doctor := exec.CommandContext(b.Context(), hutongBinary(b), "doctor", "--node", s.homeNode.URL())
@@ -136,6 +145,8 @@ func (s *summarySite) measure(b *testing.B, pagePaths []string) (costs summaryCo
 			b.Fatalf("doctor says nothing about the summaries: %s", output)
 		}
 	})
+	costs.doctorCPU = stopTimer()
+
 	costs.memoryBytes = sumMetric(b, s.homeNode, "process_resident_memory_bytes")
 	return costs
 }
