@@ -181,7 +181,8 @@ func TestBadSummaryIsRefused(t *testing.T) {
 			problem := string(trusttest.Must(io.ReadAll(response.Body)))
 			response.Body.Close()
 			if response.StatusCode != test.want || strings.Contains(problem, "张三") {
-				t.Errorf("POST %.50s = %d %s, want %d without a cell", test.body, response.StatusCode, problem, test.want)
+				t.Errorf("POST %.50s = %d %s, want %d without a cell",
+					test.body, response.StatusCode, problem, test.want)
 			}
 		}
 

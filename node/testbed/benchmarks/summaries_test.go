@@ -43,7 +43,8 @@ func BenchmarkSummaries(b *testing.B) {
 
 			gaps := trusttest.Must(s.homeNode.Client.Gaps(b.Context(), s.operatorToken))
 			if gaps.AuthorityCount != authorityCount || gaps.Unreported != 0 {
-				b.Fatalf("got %d authorities, %d unreported, want %d, 0", gaps.AuthorityCount, gaps.Unreported, authorityCount)
+				b.Fatalf("got %d authorities, %d unreported, want %d, 0",
+					gaps.AuthorityCount, gaps.Unreported, authorityCount)
 			}
 
 			b.ReportMetric(after.page.Seconds(), "page-s")
@@ -76,7 +77,8 @@ func startSummarySite(b *testing.B, authorityCount int) *summarySite {
 			return err
 		}
 
-		_, err = s.homeNode.Client.PushHeartbeat(b.Context(), a.Token, profile.NewHeartbeat(statuslog.DefaultSource, time.Now()))
+		heartbeat := profile.NewHeartbeat(statuslog.DefaultSource, time.Now())
+		_, err = s.homeNode.Client.PushHeartbeat(b.Context(), a.Token, heartbeat)
 		return err
 	})
 

@@ -102,7 +102,8 @@ func TestOlderSealIsNotCalledNew(t *testing.T) {
 	older := w.ca.Issue(t, certs.Template{CommonName: "示例局", NotBefore: daysFromNow(-700), NotAfter: daysFromNow(-290)})
 	w.addLicence(licence{signer: older, authority: bureauCode, daysAgo: 295})
 	_, rows := w.discover()
-	if got := remarks(w.rowOf(rows, older)); !strings.Contains(got, "is older than") || strings.Contains(got, "new certificate") {
+	got := remarks(w.rowOf(rows, older))
+	if !strings.Contains(got, "is older than") || strings.Contains(got, "new certificate") {
 		t.Errorf("remarks = %q, want them to call the certificate older, and not new", got)
 	}
 }

@@ -251,8 +251,8 @@ func (p *Pilot) enrol(rows []*enrol.Row) error {
 		sheetName = register.Name
 	}
 
-	err = p.province.CreateAuthorityProfiles(connectorDir, sheetName, plan.WithoutBrowserOnly(authorities), func(int) {})
-	if err != nil {
+	connected := plan.WithoutBrowserOnly(authorities)
+	if err := p.province.CreateAuthorityProfiles(connectorDir, sheetName, connected, func(int) {}); err != nil {
 		return err
 	}
 

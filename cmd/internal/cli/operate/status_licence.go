@@ -219,7 +219,8 @@ func explainAdverseStatus(entry *api.AuthorityStatus) licenceFinding {
 		// A marker may stand for the time at which the status took effect.
 		text := phrase.New("The authority has given the licence the status %s; this was recorded at %s.",
 			phrase.TermOf("status", entry.Status.String()), entry.Recorded)
-		return newObstacle("status", text, tasks.WhoAuthority, "Only the authority can change the status, if it is wrong.")
+		return newObstacle("status", text, tasks.WhoAuthority,
+			"Only the authority can change the status, if it is wrong.")
 	}
 
 	text := phrase.New("The licence is indeterminate, because %s.", phrase.Word(cause.Why))

@@ -24,7 +24,8 @@ import (
 // it has read, and the alerts.
 func (e *enrolCommand) proposeRows(paths []string) (*enrol.Survey, []*enrol.Row, error) {
 	progress := cli.NewProgress(e.cmd)
-	survey, err := enrol.SurveyFiles(e.cmd.Context(), paths, e.register, progress.TrackItems(phrase.New("reading files")))
+	onRead := progress.TrackItems(phrase.New("reading files"))
+	survey, err := enrol.SurveyFiles(e.cmd.Context(), paths, e.register, onRead)
 	progress.Stop()
 	if err != nil {
 		return nil, nil, err

@@ -89,9 +89,8 @@ func (e *enrolCommand) printPlan(w i18n.Printer, plan *province.ImportPlan) {
 }
 
 func (e *enrolCommand) printWarnings(w i18n.Printer, plan *province.ImportPlan) {
-	omittedCount := menu.VisitWarnings(plan, e.publishFlags.opts.ShowAllChanges, func(a *list.Anchor, text phrase.Text) {
-		printImportWarning(w, a, text)
-	})
+	printWarning := func(anchor *list.Anchor, warning phrase.Text) { printImportWarning(w, anchor, warning) }
+	omittedCount := menu.VisitWarnings(plan, e.publishFlags.opts.ShowAllChanges, printWarning)
 	if omittedCount > 0 {
 		w.Printf("warning: %d more warnings like these are not shown; pass --all to see them\n", omittedCount)
 	}

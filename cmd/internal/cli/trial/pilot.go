@@ -204,7 +204,8 @@ func localAddresses() string {
 
 func (p *pilotCommand) readSamples(folders []string) (*enrol.Survey, error) {
 	progress := cli.NewProgress(p.cmd)
-	survey, err := enrol.SurveyFiles(p.cmd.Context(), folders, p.options.Register, progress.TrackItems(phrase.New("reading files")))
+	onRead := progress.TrackItems(phrase.New("reading files"))
+	survey, err := enrol.SurveyFiles(p.cmd.Context(), folders, p.options.Register, onRead)
 	progress.Stop()
 	if err != nil {
 		return nil, err

@@ -153,7 +153,8 @@ func TestOnlyIntactSealedFilesAreCopied(t *testing.T) {
 		t.Fatalf("the folder has %v, want only %s", got, samples.WantedFile)
 	}
 
-	if got := string(trusttest.Must(os.ReadFile(filepath.Join(dir, samples.WantedFile)))); strings.Count(got, "\n") != 2 {
+	got := string(trusttest.Must(os.ReadFile(filepath.Join(dir, samples.WantedFile))))
+	if strings.Count(got, "\n") != 2 {
 		t.Errorf("%s = %q, want the headings and one licence", samples.WantedFile, got)
 	}
 }

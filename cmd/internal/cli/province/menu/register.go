@@ -79,7 +79,8 @@ func (d *Dialog) PrintLeftOut(w i18n.Printer, choice *enrol.Choice) {
 			sampleCount += r.SampleCount
 		}
 
-		w.Printf("  %d. %.40q, SM3 %s\n", row.Number, Title(row), row.Certificate.Digest().String()[:enrol.MinFingerprintDigits])
+		fingerprint := row.Certificate.Digest().String()[:enrol.MinFingerprintDigits]
+		w.Printf("  %d. %.40q, SM3 %s\n", row.Number, Title(row), fingerprint)
 		cli.PrintHangingIndent(w, 4, "samples: %d; %s", sampleCount, d.explainLeftOut(rows))
 	}
 

@@ -59,7 +59,10 @@ export async function homeScreen({ page, show, signal }) {
 
 // Returns null after a failure, because the tasks have the totals too.
 const loadGapSheet = () =>
-  Promise.all([callAPI("gaps"), fetchTypeNames()]).then(([gaps, typeNames]) => ownGapSheet(gaps, typeNames), () => null);
+  Promise.all([callAPI("gaps"), fetchTypeNames()]).then(
+    ([gaps, typeNames]) => ownGapSheet(gaps, typeNames),
+    () => null
+  );
 
 // Leaves unchanged content alone, so that it keeps the focus.
 function updateIfChanged(element, ...children) {

@@ -71,7 +71,8 @@ function authoritySheet({ causes, authorities, authorityCount }) {
 }
 
 export function gapScreen() {
-  const panel = createPanel(t("统计", "the report"), () => callAPI("gaps"), (gaps) => [gapSheet(gaps), authoritySheet(gaps)]);
+  const render = (gaps) => [gapSheet(gaps), authoritySheet(gaps)];
+  const panel = createPanel(t("统计", "the report"), () => callAPI("gaps"), render);
   const title = headline("paper", t("连接器无法担保的证照", "What the connectors cannot vouch for"));
   panel.load();
   return { element: h("div.page.parts", breadcrumb(), title, panel.element), update() {} };
