@@ -17,6 +17,7 @@
 //
 // Package rules says what a row means for the log, state stores it, and remote talks to the node. Package
 // authority takes these steps in order for one authority, and workers keeps authorities out of each other's way.
+// Package samples stands apart: it collects sealed files from a table before anybody is enrolled.
 //
 // This package says when to read, and for whom. A poll (poll.go) reads the rows that have changed, and a
 // comparison (comparison.go) the whole table. One table may hold the licences of many authorities; it is then called
