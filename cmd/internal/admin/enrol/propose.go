@@ -271,6 +271,7 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	}
 	if stats.isAuthorityClaimed {
 		row.ClaimedAuthority = signer.authority
+		row.IsClaimedOnlyByFolder = !stats.isAuthoritySealed
 	}
 
 	switch {

@@ -174,3 +174,23 @@ func selectRegistered(rows []*Row) (entries []*Row) {
 
 	return entries
 }
+
+// AuthoritiesWithoutSigner returns the sorted names of the register's authorities that have no issuer, either in the
+// draft or in the choice. There must be a register.
+func (c *Choice) AuthoritiesWithoutSigner() (names []string) {
+	isChosen := map[string]bool{}
+	for _, row := range c.Rows {
+		if row.IsIssuer() && row.Err == nil {
+			isChosen[row.Authority] = true
+		}
+	}
+
+	for code, name := range c.menu.Register.namesByCode {
+		if !isChosen[code] && c.menu.ListedName(code) == "" {
+			names = append(names, name)
+		}
+	}
+
+	slices.Sort(names)
+	return names
+}

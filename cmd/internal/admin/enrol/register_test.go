@@ -2,11 +2,15 @@ package enrol_test
 
 import (
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -94,6 +98,27 @@ func TestOnlyAFingerprintMakesAPlatform(t *testing.T) {
 	choice := menu.Choose([]enrol.Pick{{Entry: menu.Entries[0], IsNamed: true, IsPlatform: true}})
 	if got := w.plannedNames(choice); got != "平台" {
 		t.Errorf("Plan(by fingerprint) enrols %q, want 平台", got)
+	}
+}
+
+func TestFolderIsNotASealedClaim(t *testing.T) {
+	w := newRenewalWorld(t, noCodeInCertificate)
+	platform := w.newSigner("平台", "")
+	w.addLicence(licence{signer: platform, authority: bureauCode})
+	value := ofdtest.Value{Signer: platform, Time: now()}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value})
+	must(0, os.Mkdir(filepath.Join(w.samples, healthCode), 0o700))
+	w.writeSample(filepath.Join(healthCode, "permit.pdf"), file.Data)
+
+	got := map[string]bool{}
+	for _, row := range w.newMenuWithRegister().Entries {
+		if row.Certificate.Digest() == platform.Certificate.Digest() && row.IsIssuer() {
+			got[row.Authority] = row.IsClaimedOnlyByFolder
+		}
+	}
+
+	if want := map[string]bool{bureauCode: false, healthCode: true}; !maps.Equal(got, want) {
+		t.Errorf("IsClaimedOnlyByFolder = %v, want %v", got, want)
 	}
 }
 

@@ -59,6 +59,7 @@ type signerID struct {
 type signerStats struct {
 	certificate                 *certs.Certificate
 	isAuthorityClaimed          bool // the samples name the authority
+	isAuthoritySealed           bool // some sample names it under its seal, and not only by its folder
 	isFirstSigner               bool // the signer issued a sample, and is not just an additional signer
 	sampleCount                 int
 	firstSignedAt, lastSignedAt trust.Time
@@ -313,12 +314,14 @@ func (s *Survey) addSample(sample *sample, folderName string) {
 		claimedAuthority = licence.Issuer
 	}
 
-	if s.Register != nil && !review.IsCreditCode(claimedAuthority) {
+	isAuthoritySealed := review.IsCreditCode(claimedAuthority)
+	if s.Register != nil && !isAuthoritySealed {
 		claimedAuthority = folderName
 	}
 
 	issuerID, issuerStats := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)
 	issuerStats.isFirstSigner = true
+	issuerStats.isAuthoritySealed = issuerStats.isAuthoritySealed || isAuthoritySealed
 	if national.IsValidType(sample.Type) && len(issuerStats.types) < list.MaxCredentialTypes {
 		issuerStats.types[sample.Type] = true
 	}

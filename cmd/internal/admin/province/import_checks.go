@@ -37,6 +37,7 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 		if !result.keepsAcceptedOwner(owner) {
 			result.rejectUnlessForced(newOtherOwnerError(owner.Code, anchor))
 		}
+
 	case !canIssue || result.spec.isSuccessor: // a person has checked the predecessor
 	case owner.Code == "" && !result.spec.IsAuthorityConfirmed:
 		result.warn("the certificate has no authority code; check that %s belongs to the authority",

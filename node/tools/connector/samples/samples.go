@@ -7,9 +7,12 @@
 package samples
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"time"
@@ -69,6 +72,7 @@ func Collect(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, fmt.Errorf("collecting samples in %s: %w", cfg.Dir, err)
 	}
 
+	markSampledGroups(ctx, cfg.Dir, groups)
 	wanted := [][]string{{"authority", "type", "identifier"}}
 	for _, g := range groups {
 		if !g.hasSample {
@@ -82,6 +86,32 @@ func Collect(ctx context.Context, cfg Config) (Result, error) {
 	}
 
 	return c.result, c.folder.write(WantedFile, sheet.Encode(wanted))
+}
+
+// markSampledGroups sets hasSample for the groups of the files that dir has already. An administrator exports
+// the wanted files there.
+func markSampledGroups(ctx context.Context, dir string, groups []*group) {
+	wanted := map[string][]*group{} // by authority
+	for _, g := range groups {
+		if !g.hasSample {
+			wanted[g.authority] = append(wanted[g.authority], g)
+		}
+	}
+
+	if len(wanted) == 0 {
+		return
+	}
+
+	// The groups of a part that cannot be read stay wanted.
+	_ = filepath.WalkDir(dir+string(filepath.Separator), func(path string, _ fs.DirEntry, _ error) error {
+		if file := readSealedFile(ctx, path); file != nil {
+			for _, g := range wanted[cmp.Or(file.authority, filepath.Base(filepath.Dir(path)))] {
+				g.hasSample = g.hasSample || g.isShownBy(file)
+			}
+		}
+
+		return ctx.Err()
+	})
 }
 
 type collector struct {

@@ -177,3 +177,18 @@ func TestNothingIsWrittenOutsideTheFolder(t *testing.T) {
 		t.Errorf("Collect() = %v and wrote %v through a link, want an error and no file", err, listFiles(outside))
 	}
 }
+
+func TestExportedFileIsNoLongerWanted(t *testing.T) {
+	s := newStore(t)
+	id := s.newIdentifier(firstType)
+	s.addRow(bureau, id, "有效", "", "")
+	s.addRow(bureau, s.newIdentifier(secondType), "有效", "", "")
+
+	dir := t.TempDir()
+	document := ofdtest.Document("证照标识", id, "证照类型代码", firstType)
+	content := document.Sign(t, ofdtest.SignOptions{Value: s.newSeal()}).Zip(t)
+	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "exported.ofd"), content, 0o600))
+	if got := trusttest.Must(s.collect(dir)).Wanted; got != 1 {
+		t.Errorf("Wanted = %d, want only the second type", got)
+	}
+}

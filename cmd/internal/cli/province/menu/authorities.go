@@ -75,8 +75,8 @@ type selection struct {
 // parseSelection reads an answer whose items have the form SIGNER[=CODE[=NAME]]. The codes and names
 // are recorded even if another item is wrong.
 //
-// With a register, a bare fingerprint names a platform, and only for the registered authorities:
-// whoever plants a file chooses the authority that it claims.
+// With a register, a bare fingerprint names a platform. It chooses the platform only for the registered
+// authorities that its sealed files name, because whoever writes a row chooses a file's folder.
 func (f *authorityForm) parseSelection(answer string) (selection, error) {
 	var errs []error
 	s := selection{isNamed: map[*enrol.Row]bool{}, isPlatform: map[*enrol.Row]bool{}}
@@ -88,13 +88,14 @@ func (f *authorityForm) parseSelection(answer string) (selection, error) {
 		namesPlatform := f.Menu.Register != nil && enrol.IsFingerprint(selector) && authority == ""
 		for _, row := range rows {
 			isRegistered := f.Menu.Register.NameOf(row.Authority) != ""
-			if namesPlatform && row.HasOpenAuthority() && !isRegistered {
+			s.isPlatform[row] = s.isPlatform[row] || (namesPlatform && isRegistered)
+			isConfirmed := isRegistered && !row.IsClaimedOnlyByFolder
+			if namesPlatform && row.HasOpenAuthority() && !isConfirmed {
 				continue
 			}
 
 			wasNamed, isChosen := s.isNamed[row]
 			s.isNamed[row] = wasNamed || selector != enrol.Proposed
-			s.isPlatform[row] = s.isPlatform[row] || (namesPlatform && isRegistered)
 			if !isChosen {
 				s.signers = append(s.signers, row)
 			}

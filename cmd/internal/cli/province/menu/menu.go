@@ -139,19 +139,20 @@ func (d *Dialog) Print(w i18n.Printer) {
 
 	for _, rows := range groups {
 		row := rows[0]
-		w.Printf("\n%d. %s\n", row.Number, Title(row))
+		w.Printf("\n%d. %s\n", row.Number, titleOfSigner(rows))
 
 		var t cli.Table
 		d.addIdentity(&t, row)
 		d.addChain(&t, row)
 		d.addAdvice(&t, row)
 		if len(rows) > 1 {
-			t.AddField("  caution", phrase.New("it has sealed for %d authorities, as a platform would", len(rows)))
+			t.AddField("  caution", describePlatform(rows))
 		}
 
 		t.Print(w)
 
 		w.Printf("  %s\n", "SM3 "+row.Certificate.Digest().String())
+		d.printFolderClaims(w, rows)
 	}
 
 	w.Printf("\n")

@@ -3,6 +3,7 @@ package menu
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,8 +65,17 @@ func groupBySigner(rows []*enrol.Row) (groups [][]*enrol.Row) {
 	return groups
 }
 
-// PrintLeftOut lists each signer that a choice with a register leaves out, and says why.
+// maxNamedAuthorities is the number of examples of authorities without a signer.
+const maxNamedAuthorities = 5
+
+// PrintLeftOut lists each signer that a choice with a register leaves out, and says why. It also names the
+// register's authorities that have no signer.
 func (d *Dialog) PrintLeftOut(w i18n.Printer, choice *enrol.Choice) {
+	if names := choice.AuthoritiesWithoutSigner(); len(names) > 0 {
+		cli.PrintHangingIndent(w, 0, "Authorities in the register without an enrolled signer: %d, such as %s",
+			len(names), strings.Join(names[:min(len(names), maxNamedAuthorities)], " "))
+	}
+
 	groups := groupBySigner(choice.LeftOut())
 	if len(groups) == 0 {
 		return
@@ -80,8 +90,9 @@ func (d *Dialog) PrintLeftOut(w i18n.Printer, choice *enrol.Choice) {
 		}
 
 		fingerprint := row.Certificate.Digest().String()[:enrol.MinFingerprintDigits]
-		w.Printf("  %d. %.40q, SM3 %s\n", row.Number, Title(row), fingerprint)
+		w.Printf("  %d. %.40q, SM3 %s\n", row.Number, titleOfSigner(rows), fingerprint)
 		cli.PrintHangingIndent(w, 4, "samples: %d; %s", sampleCount, d.explainLeftOut(rows))
+		d.printFolderClaims(w, rows)
 	}
 
 	cli.PrintIndented(w, 0,
@@ -94,6 +105,8 @@ func (d *Dialog) explainLeftOut(rows []*enrol.Row) phrase.Text {
 	isRegistered := func(r *enrol.Row) bool { return d.Menu.Register.NameOf(r.Authority) != "" }
 	isUnidentified := row.HasOpenAuthority() && !row.IsRegistered
 	switch {
+	case len(d.folderClaims(rows)) == len(rows):
+		return phrase.New("its files name no authority")
 	case row.Err != nil:
 		return phrase.New("%s", row.Err)
 	case !row.ChainsToRoot:
@@ -101,7 +114,7 @@ func (d *Dialog) explainLeftOut(rows []*enrol.Row) phrase.Text {
 	case isUnidentified && !slices.ContainsFunc(rows, isRegistered):
 		return phrase.New("its samples belong to no authority in the register")
 	case isUnidentified && len(rows) > 1:
-		return phrase.New("it has sealed for %d authorities, as a platform would", len(rows))
+		return describePlatform(rows)
 	case isUnidentified:
 		return phrase.New("its certificate has neither the certified code nor exactly the name of %q",
 			d.Menu.Register.NameOf(row.Authority))
@@ -110,4 +123,47 @@ func (d *Dialog) explainLeftOut(rows []*enrol.Row) phrase.Text {
 	}
 
 	return phrase.New("no chosen signer needs it")
+}
+
+// titleOfSigner returns the name of the certificate that rows share. The name of a row may be an authority's.
+func titleOfSigner(rows []*enrol.Row) string {
+	if len(rows) == 1 {
+		return Title(rows[0])
+	}
+
+	return i18n.Printable(rows[0].Certificate.DisplayName())
+}
+
+// describePlatform counts the authorities for which one signer has samples. A renewal also has rows for others.
+func describePlatform(rows []*enrol.Row) phrase.Text {
+	count := 0
+	for _, row := range rows {
+		if row.SampleCount > 0 {
+			count++
+		}
+	}
+
+	return phrase.New("it has sealed for %d authorities, as a platform would", count)
+}
+
+// folderClaims returns the number and the authority's name of each row of one signer that its fingerprint does not
+// choose, although that authority is registered.
+func (d *Dialog) folderClaims(rows []*enrol.Row) (claims []string) {
+	for _, row := range rows {
+		name := d.Menu.Register.NameOf(row.Authority)
+		isOpen := row.HasOpenAuthority() && row.ChainsToRoot && !row.IsRegistered
+		if isOpen && row.IsClaimedOnlyByFolder && name != "" {
+			claims = append(claims, fmt.Sprint(row.Number, " ", name))
+		}
+	}
+
+	return claims
+}
+
+func (d *Dialog) printFolderClaims(w i18n.Printer, rows []*enrol.Row) {
+	if claims := d.folderClaims(rows); len(claims) > 0 {
+		cli.PrintIndented(w, 4,
+			"Only the table says that it seals for these authorities. If one denies that, correct its rows. For those that confirm it, give their numbers with the fingerprint: %s",
+			strings.Join(claims, "; "))
+	}
 }
