@@ -32,8 +32,10 @@ type SourceSummary struct {
 	OtherTypes int `json:"otherTypes,omitzero"`
 	// the licences and files that are indeterminate until a person confirms a mass change
 	Held int `json:"held,omitzero"`
-	// the valid rows of a store that belong to no authority; only one authority of the store reports
-	// them, and only operators see the number
+	// for a table with many authorities, 16 hexadecimal digits that distinguish it from other such tables
+	Store string `json:"store,omitzero"`
+	// the licences in force in that table that belong to no authority; the latest summary with the same
+	// store counts, and no authority sees the number
 	Strays int `json:"strays,omitzero"`
 }
 
@@ -42,14 +44,20 @@ type SummaryReceipt struct {
 	Received trust.Time `json:"received"`
 }
 
+// ProblemNotLoaded stands in a summary for all licences of an authority whose first load has been refused.
+const ProblemNotLoaded = "not-loaded"
+
+// storeIDDigits is the length of SourceSummary.Store.
+const storeIDDigits = 16
+
 // The problems that a summary may name. docs/reference/connector.md explains them.
 var (
 	// harmlessProblems are reported although the licence can pass.
-	harmlessProblems = []string{"file-expiry", "bad-reason", "odd-identifier", "lower-versions"}
+	harmlessProblems = []string{"file-expiry", "bad-reason", "lower-versions"}
 	blockingProblems = []string{
 		"bad-time", "no-key", "bad-file", "future", "unknown-status", "malformed", "twice", "other-authority",
 		"no-licence", "bad-digest", "file-is-url", "unreadable-file", "missing", "final", "in-doubt", "older",
-		"by-person", "not-yet", "history-full", "unconfirmed",
+		"by-person", "not-yet", "history-full", "unconfirmed", "odd-identifier", ProblemNotLoaded,
 	}
 )
 
@@ -98,6 +106,12 @@ func (s *SourceSummary) Check() error {
 
 	if len(s.Types) > MaxSummaryTypes {
 		return trust.BadField("types", "has %d entries, must have at most %d", len(s.Types), MaxSummaryTypes)
+	}
+
+	isStoreID := len(s.Store) == storeIDDigits &&
+		characters.ConsistsOf(s.Store, characters.Digits+"abcdef", storeIDDigits)
+	if !isStoreID && (s.Store != "" || s.Strays != 0) {
+		return trust.BadField("store", "must have %d lower-case hexadecimal digits", storeIDDigits)
 	}
 
 	counts := []int{s.OtherTypes, s.Held, s.Strays}

@@ -22,7 +22,7 @@ func TestActivity(t *testing.T) {
 		}
 	}
 
-	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
+	server := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
 	readActivity := func(t *testing.T, token, query string) (page api.Activity) {
 		apitest.ReadJSON(t, server.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
 		return page

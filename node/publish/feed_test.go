@@ -39,7 +39,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	server := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
 		c.RegistryReader = waitHookReader{
 			RegistryReader: c.RegistryReader,
@@ -75,7 +75,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	}
 
 	server := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.RegistryReader = waitHookReader{
 			RegistryReader: c.RegistryReader,
 			onWait:         sync.OnceFunc(func() { writer.Go(revoke) }),
@@ -139,7 +139,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 	}
 
 	server := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.AuditLog = audit
 	})
 
@@ -165,7 +165,7 @@ func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 func TestFeedRejections(t *testing.T) {
 	w := apitest.SharedWorld(t)
 	server := w.NewServerWith(t, func(c *apitest.Config) {
-		apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost())(c)
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Consistency = busyLeader{c.Consistency}
 	})
 
@@ -195,7 +195,7 @@ func TestFeedRejections(t *testing.T) {
 // list. A nil map means no change, and an empty map means that none is left.
 func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
 	w := apitest.SharedWorld(t)
-	server := w.NewServerWith(t, apitest.WithFeature(t, new(feed.Service).Feature(), w.NewFeatureHost()))
+	server := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
 	cursor := ""
 	assertNextPagePositive := func(want map[string]trust.Time) {
 		t.Helper()

@@ -1,5 +1,7 @@
 package tasks
 
+import "github.com/hutong-project/hutong/node/api"
+
 // The causes for which licences in force would be turned away, besides the problems of rows.
 const (
 	CauseTypeNotGranted = "type-not-granted"
@@ -44,6 +46,16 @@ var causes = map[string]Cause{
 		"the row's status is empty or an unknown word",
 		WhoAuthority,
 		"Correct the rows that the connector's report.csv lists, or map the word with `--map`.",
+	},
+	"odd-identifier": {
+		"the row's identifier is irregular, and probably mistyped",
+		WhoAuthority,
+		"Correct the rows that the connector's report.csv lists. If the licences really carry those identifiers, put `verbatim:` before them.",
+	},
+	api.ProblemNotLoaded: {
+		"the authority's rows have a status word that is not mapped, so none is loaded",
+		WhoAuthority,
+		"Map the words that the connector names with `--map`.",
 	},
 	"missing": {
 		"the table has no row for the licence",

@@ -29,7 +29,7 @@ const defaultGapAuthorities = 200
 // checkProvinceGaps adds one task for each kind of gap, however many authorities have it.
 func (r *report) checkProvinceGaps(tally summaries.Tally, trustList *list.Indexed) {
 	r.checkGaps(tally)
-	if tally.Strays > 0 && !r.isPublic {
+	if tally.Strays > 0 {
 		cause := causes[CauseStray]
 		symptom := fmt.Sprintf("licences in force that would be turned away because their rows belong to no connected authority: %d",
 			tally.Strays)
@@ -153,11 +153,8 @@ func (s *service) handleGaps(c *route.Call) error {
 	return c.WritePrivateJSON(s.describeGaps(view, s.cfg.Summaries.Province(view), limit))
 }
 
-// describeAuthorityGaps leaves out the strays, which the authority only reports for its store.
 func (s *service) describeAuthorityGaps(view *registry.View, authority string, limit int) api.GapReport {
-	tally := s.cfg.Summaries.Authority(view, authority)
-	tally.Strays = 0
-	return s.describeGaps(view, tally, limit)
+	return s.describeGaps(view, s.cfg.Summaries.Authority(view, authority), limit)
 }
 
 func (s *service) describeGaps(view *registry.View, tally summaries.Tally, limit int) api.GapReport {

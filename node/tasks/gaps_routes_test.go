@@ -42,6 +42,7 @@ func summaryWithGaps() api.SourceSummary {
 		Source:   statuslog.DefaultSource,
 		Types:    map[string]int{grantedType: 1000, ungrantedType: 173},
 		Problems: map[string]int{"bad-time": 20, "file-expiry": 1},
+		Store:    "0123456789abcdef",
 		Strays:   5,
 	}
 }
@@ -65,7 +66,7 @@ func TestSummaryCausesTasksUntilTheTypeIsGranted(t *testing.T) {
 		operatorToken := trusttest.Must(n.AddOperator("engineer"))
 		trusttest.Must(0, n.Client.PushSummary(ctx, police.Token, summaryWithGaps()))
 
-		assertTaskKinds(t, f, doctorPath, "", "types", "rows")
+		assertTaskKinds(t, f, doctorPath, "", "types", "rows", "strays")
 		assertTaskKinds(t, f, officerPath, police.Token, "types", "rows")
 		assertTaskKinds(t, f, officerPath, health.Token)
 		assertTurnedAway(t, n, health.Token, 0)
@@ -91,7 +92,13 @@ func TestSummaryCausesTasksUntilTheTypeIsGranted(t *testing.T) {
 			Operated: true,
 		})
 		trusttest.Must(0, f.Publish(ctx, province.DraftList()))
-		assertTaskKinds(t, f, doctorPath, "", "rows")
+		assertTaskKinds(t, f, doctorPath, "", "rows", "strays")
+
+		// Each authority of a store reports its strays, and the latest number counts.
+		time.Sleep(time.Millisecond) // the precision of a summary's time
+		later := api.SourceSummary{Source: statuslog.DefaultSource, Store: summaryWithGaps().Store, Strays: 2}
+		trusttest.Must(0, n.Client.PushSummary(ctx, health.Token, later))
+		assertTurnedAway(t, n, operatorToken, 20+2)
 	})
 }
 

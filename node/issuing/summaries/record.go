@@ -20,6 +20,7 @@ type record struct {
 	Types      []namedCount `json:",omitzero"`
 	OtherTypes int32        `json:",omitzero"`
 	Held       int32        `json:",omitzero"`
+	Store      name         `json:",omitzero"`
 	Strays     int32        `json:",omitzero"`
 
 	// These cache a comparison with the trust list. Service.mu guards them.
@@ -32,7 +33,7 @@ type namedCount struct {
 	Count int32
 }
 
-// A name is a type code or the name of a problem, which all records share.
+// A name is a type code, the name of a problem or that of a store, which all records share.
 type name struct{ unique.Handle[string] }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -46,7 +47,7 @@ func (n *name) UnmarshalText(text []byte) error {
 
 // newRecord needs a summary that has passed its Check.
 func newRecord(summary *api.SourceSummary, receivedAt time.Time) *record {
-	return &record{
+	r := &record{
 		Source:     summary.Source,
 		UnixMilli:  receivedAt.UnixMilli(),
 		Problems:   toNamedCounts(summary.Problems),
@@ -55,6 +56,11 @@ func newRecord(summary *api.SourceSummary, receivedAt time.Time) *record {
 		Held:       int32(summary.Held),
 		Strays:     int32(summary.Strays),
 	}
+	if summary.Store != "" {
+		r.Store = name{unique.Make(summary.Store)}
+	}
+
+	return r
 }
 
 func toNamedCounts(countsByName map[string]int) (counts []namedCount) {

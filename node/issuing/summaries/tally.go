@@ -12,11 +12,10 @@ import (
 
 // Counts are the sums over some summaries.
 type Counts struct {
-	InForce    int // without Strays
+	InForce    int // without the strays
 	Ungranted  int // licences of types that the trust list does not grant to their authority
 	Flawed     int // licences that a problem of their row keeps from passing
 	Held       int
-	Strays     int
 	Unreported int        // sources that have sent a heartbeat but no summary
 	Oldest     trust.Time // when the oldest summary was received; zero if there is none
 }
@@ -29,7 +28,6 @@ func (c *Counts) add(other Counts) {
 	c.Ungranted += other.Ungranted
 	c.Flawed += other.Flawed
 	c.Held += other.Held
-	c.Strays += other.Strays
 	c.Unreported += other.Unreported
 	if !other.Oldest.IsZero() {
 		c.Oldest = min(cmp.Or(c.Oldest, other.Oldest), other.Oldest)
@@ -45,6 +43,7 @@ type AuthorityCounts struct {
 // A Tally compares the summaries of one authority, or of all, with a trust list.
 type Tally struct {
 	Counts
+	Strays   int            // licences of no connected authority; only for all authorities
 	Problems map[string]int // Flawed, by problem
 	Types    map[string]int // Ungranted, by type code; only for one authority
 	// Affected has the authorities with licences that are held or would be turned away, in no order.
@@ -58,12 +57,8 @@ func (s *Service) Authority(view *registry.View, authority string) Tally {
 
 	c := s.newCounter(view)
 	c.Types = map[string]int{}
-	if sources, hasInterval := sourcesOf(view, authority); hasInterval {
-		c.addAuthority(authority, sources)
-	} else {
-		c.addWithoutInterval(authority)
-	}
-
+	sources, _ := sourcesOf(view, authority)
+	c.addAuthority(authority, sources)
 	return c.Tally
 }
 
@@ -85,8 +80,12 @@ func (s *Service) Province(view *registry.View) Tally {
 	for _, key := range s.store.KeysWithSuffix(keyOf("", "")) {
 		authority, _ := splitKey(key)
 		if _, hasInterval := sourcesOf(view, authority); !hasInterval {
-			c.addWithoutInterval(authority)
+			c.addWithoutSources(authority)
 		}
+	}
+
+	for _, r := range c.latestByStore {
+		c.Strays += int(r.Strays)
 	}
 
 	return c.Tally
@@ -95,12 +94,13 @@ func (s *Service) Province(view *registry.View) Tally {
 // A counter builds a Tally. Its user must hold Service.mu.
 type counter struct {
 	Tally
-	service   *Service
-	trustList *list.Indexed // may be nil
+	service       *Service
+	trustList     *list.Indexed // may be nil
+	latestByStore map[name]*record
 }
 
 func (s *Service) newCounter(view *registry.View) *counter {
-	c := &counter{Tally: Tally{Problems: map[string]int{}}, service: s}
+	c := &counter{Tally: Tally{Problems: map[string]int{}}, service: s, latestByStore: map[name]*record{}}
 	if province := view.Provinces[view.LocalProvince]; province != nil {
 		c.trustList = province.List
 	}
@@ -114,6 +114,11 @@ func (s *Service) newCounter(view *registry.View) *counter {
 }
 
 func (c *counter) addAuthority(authority string, sources []registry.HeartbeatSource) {
+	if len(sources) == 0 { // a connector announces its source only once it has accepted the table
+		c.addWithoutSources(authority)
+		return
+	}
+
 	var counts Counts
 	for i := range sources {
 		if r := c.service.latest(authority, sources[i].Name); r != nil {
@@ -126,8 +131,8 @@ func (c *counter) addAuthority(authority string, sources []registry.HeartbeatSou
 	c.addCounts(authority, counts)
 }
 
-// addWithoutInterval counts the last summary of an authority whose sources the cluster does not track.
-func (c *counter) addWithoutInterval(authority string) {
+// addWithoutSources counts the last summary of an authority of which the cluster knows no source.
+func (c *counter) addWithoutSources(authority string) {
 	if r, isFound := c.service.store.Lookup(keyOf(authority, "")); isFound {
 		c.addCounts(authority, c.countRecord(authority, r))
 	}
@@ -141,7 +146,11 @@ func (c *counter) addCounts(authority string, counts Counts) {
 }
 
 func (c *counter) countRecord(authority string, r *record) Counts {
-	counts := Counts{InForce: int(r.OtherTypes), Held: int(r.Held), Strays: int(r.Strays), Oldest: r.ReceivedAt()}
+	if latest := c.latestByStore[r.Store]; latest == nil || r.IsNewerThan(latest) {
+		c.latestByStore[r.Store] = r
+	}
+
+	counts := Counts{InForce: int(r.OtherTypes), Held: int(r.Held), Oldest: r.ReceivedAt()}
 	for _, problem := range r.Problems {
 		counts.InForce += int(problem.Count)
 		if api.IsBlockingProblem(problem.Name.Value()) {

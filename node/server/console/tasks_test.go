@@ -150,7 +150,7 @@ func TestOperateGaps(t *testing.T) {
 	n := f.Nodes()[0]
 	var officerToken string
 	for i, summary := range []api.SourceSummary{
-		{OtherTypes: 39_000, Problems: map[string]int{"bad-time": 65}, Strays: 412},
+		{OtherTypes: 39_000, Problems: map[string]int{"bad-time": 65}, Store: "0123456789abcdef", Strays: 412},
 		{Types: map[string]int{nodetest.LicenceType: 20_193}, Problems: map[string]int{"bad-time": 1700, "twice": 9}},
 	} {
 		summary.Source = "main"

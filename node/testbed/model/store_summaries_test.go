@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
+
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -83,6 +85,25 @@ func TestStoreHungSummaryHoldsNothingBack(t *testing.T) {
 		got := w.countDuring(storeInterval, func() int { return w.requestCounts[summariesPath] })
 		if got < storeAuthorityCount {
 			t.Errorf("summaries after the recovery = %d, want one for each authority", got)
+		}
+	})
+}
+
+// The first authority's load is refused, and the last has no profile.
+func TestStoreCountsLicencesThatAreNotLoaded(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		w.setStatus("gibberish", 0, 0)
+		w.change(func() { w.profiles = w.profiles[:storeAuthorityCount-1] })
+		w.runOnce()
+
+		gaps := w.outcome.Gaps
+		isRight := gaps.Problems[api.ProblemNotLoaded] == licencesPerAuthority && gaps.Strays == licencesPerAuthority
+		if !isRight || gaps.InForce != storeAuthorityCount*licencesPerAuthority {
+			t.Errorf("gaps = %+v, want all licences of both authorities", gaps)
+		}
+
+		if got := w.requestCounts[summariesPath]; got != storeAuthorityCount-1 {
+			t.Errorf("summaries = %d, want one for each profile", got)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Gaps says how many licences in force would be turned away, as far as the table and the log show. The seals of
-// most files are not checked. An authority that is failing is left out.
+// most files are not checked. An authority that cannot read its log or its rows is left out.
 type Gaps struct {
 	InForce    int `json:"inForce"` // the rows that say valid, and have not expired
 	TurnedAway int `json:"turnedAway"`
@@ -30,7 +30,6 @@ func (c *Connector) sumGaps() Gaps {
 	for _, a := range c.table.members().authorities {
 		gaps := a.Status().Gaps
 		total.InForce += gaps.InForce
-		total.Strays += c.shared.CountStrays(a.Code())
 		for name, count := range gaps.Problems {
 			total.Problems[name] += count
 			total.TurnedAway += count
@@ -42,6 +41,7 @@ func (c *Connector) sumGaps() Gaps {
 		}
 	}
 
+	_, total.Strays = c.shared.CountStrays()
 	total.InForce += total.Strays
 	total.TurnedAway += total.Strays
 	slices.SortFunc(total.Ungranted, func(a, b UngrantedType) int {

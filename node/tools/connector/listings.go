@@ -43,6 +43,9 @@ func (c *Connector) authoritiesWithListings() []*authority.Authority {
 		}
 	}
 
-	slices.SortStableFunc(authorities, func(a, b *authority.Authority) int { return lastTurns[a].Compare(lastTurns[b]) })
+	slices.SortStableFunc(authorities, func(a, b *authority.Authority) int {
+		return lastTurns[a].Compare(lastTurns[b])
+	})
+
 	return authorities
 }

@@ -58,7 +58,8 @@ func TestSlowComparisonCausesOneWarning(t *testing.T) {
 		want           int
 	}{{15 * time.Second, false, 0}, {time.Hour, true, 0}, {16 * time.Second, false, 1}, {time.Hour, false, 1}} {
 		start := time.Now()
-		run := &comparison{tableReadAt: start, finishedAt: start.Add(step.duration), waitedForLoads: step.waitedForLoads}
+		run := &comparison{tableReadAt: start, finishedAt: start.Add(step.duration)}
+		run.waitedForLoads = step.waitedForLoads
 		w.checkComparison(run, time.Minute)
 		if got := strings.Count(log.String(), "too large"); got != step.want {
 			t.Errorf("warnings after comparison %d = %d, want %d", i+1, got, step.want)

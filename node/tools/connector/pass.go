@@ -29,8 +29,10 @@ func (c *Connector) pass(ctx context.Context, wait waitFunc) (hasSkipped bool, e
 // returns an error only if the table cannot be read or every authority has failed.
 func (c *Connector) RunPass(ctx context.Context) (PassOutcome, error) {
 	err := c.shared.DB.Guard(ctx, func(ctx context.Context) error {
-		defer c.progress.reportPassDone()
-		return c.sendChangesAndListings(ctx)
+		err := c.sendChangesAndListings(ctx)
+		c.sendSummaries(ctx)
+		c.progress.reportPassDone()
+		return err
 	})
 	if failure := c.shared.DB.Failure(); failure != nil {
 		return PassOutcome{}, failure

@@ -79,8 +79,10 @@ func TestComparisonDelay(t *testing.T) {
 		isComparing bool
 		want        time.Duration
 	}{
-		"all is well":                     {nil, false, 100 * time.Second},
-		"it has a short interval":         {func(s *authority.Status) { s.HeartbeatInterval = time.Minute }, false, 15 * time.Second},
+		"all is well": {nil, false, 100 * time.Second},
+		"it has a short interval": {
+			func(s *authority.Status) { s.HeartbeatInterval = time.Minute }, false, 15 * time.Second,
+		},
 		"it has missed a comparison":      {needsOne, false, 4 * time.Second},
 		"it is still comparing":           {needsOne, true, 100 * time.Second},
 		"it awaits a repair":              {needsRepair, false, 8 * time.Second},
@@ -119,7 +121,9 @@ func TestOldestCursor(t *testing.T) {
 	}{
 		"all is well":          {authority.Status{Cursor: old}, authority.Status{Cursor: now}, old},
 		"it has no comparison": {authority.Status{}, authority.Status{Cursor: now}, now},
-		"it has dropped out":   {authority.Status{Cursor: old, HasDroppedOut: true}, authority.Status{Cursor: now}, now},
+		"it has dropped out": {
+			authority.Status{Cursor: old, HasDroppedOut: true}, authority.Status{Cursor: now}, now,
+		},
 		"both have dropped out": {
 			authority.Status{Cursor: old, HasDroppedOut: true}, authority.Status{Cursor: now, HasDroppedOut: true}, old,
 		},

@@ -58,6 +58,8 @@ func (s *service) run(ctx context.Context) error {
 		s.progress.reportPassDone()
 	})
 
+	s.goroutines.Go(func() { s.keepSendingSummaries(ctx) })
+
 	for ctx.Err() == nil {
 		startedAt := time.Now()
 		err := s.makePass(ctx)

@@ -23,7 +23,7 @@ func openSingleTable(c *Connector) (table, error) {
 	shared.Limits = limit.SingleTable{CustomLimit: c.cfg.DailyChangeLimit}
 	shared.FailureLog = slog.New(slog.DiscardHandler) // the authority's failure is that of the pass
 	shared.FirstLoadLevel = slog.LevelInfo
-	shared.CountStrays = func(string) int { return 0 }
+	shared.CountStrays = func() (string, int) { return "", 0 }
 	shared.CheckSelfSigning = func(code string) error {
 		if c.cfg.Signer != nil {
 			return nil
@@ -43,7 +43,8 @@ func openSingleTable(c *Connector) (table, error) {
 	}
 
 	a.Connect([]string{c.cfg.Token})
-	return &singleTable{reader: c.reader, authority: a, connected: &members{authorities: []*authority.Authority{a}}}, nil
+	connected := &members{authorities: []*authority.Authority{a}}
+	return &singleTable{reader: c.reader, authority: a, connected: connected}, nil
 }
 
 func (t *singleTable) members() *members { return t.connected }

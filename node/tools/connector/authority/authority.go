@@ -44,8 +44,8 @@ type Shared struct {
 	NextSnapshotID func() uint64
 	// IsListed is [remote.Node.IsListed].
 	IsListed func(ctx context.Context, code string) (bool, error)
-	// CountStrays returns the number of licences in force without an authority that the given one should report.
-	CountStrays func(code string) int
+	// CountStrays returns the members store and strays of an api.SourceSummary.
+	CountStrays func() (store string, count int)
 	// CheckSelfSigning returns an error if the connector cannot serve an authority that signs its own batches.
 	CheckSelfSigning func(code string) error
 
@@ -61,7 +61,7 @@ type Shared struct {
 	TrackSending func(countRows func() int) (onRow func())
 
 	lastLogReadID atomic.Uint64
-	summaries     summaryRoute
+	queuedStrays  atomic.Int64 // the number in the summary that any authority has queued last
 }
 
 // An Authority keeps one authority's part of the log equal to its rows. It is safe for concurrent use.
@@ -74,6 +74,7 @@ type Authority struct {
 	status         atomic.Pointer[Status] // written by the owner of the mailbox
 	isComparing    atomic.Bool            // written by the Comparison that the authority takes part in
 	isDisconnected atomic.Bool
+	queuedSummary  atomic.Pointer[summaryPush] // set by the owner of the mailbox, and cleared by SendSummary
 
 	// The owner of the mailbox owns the remaining fields.
 	session *remote.Session

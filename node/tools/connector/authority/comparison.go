@@ -169,6 +169,7 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 	a.table.comparison = nil // until the whole result is stored
 	if a.store.IsFirstLoad() {
 		if err := c.read.CheckStatusWords(); err != nil {
+			a.summarizeRefusedLoad(c.read.Census)
 			return err
 		}
 	}

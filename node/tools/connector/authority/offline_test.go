@@ -96,7 +96,7 @@ func newOffline(t *testing.T) *offlineAuthority {
 		Zone:           trust.ChinaZone,
 		NextSnapshotID: n.reader.NextID,
 		IsListed:       func(_ context.Context, code string) (bool, error) { return code == listedAuthority, nil },
-		CountStrays:    func(string) int { return 0 },
+		CountStrays:    func() (string, int) { return "", 0 },
 		Log:            log,
 		FailureLog:     log,
 		OnParsed:       func(int) {},
@@ -167,6 +167,7 @@ func (n *offlineAuthority) refreshTableCopy() error {
 	if c.err != nil {
 		return c.err
 	}
+
 	defer c.differences.Rows.Close()
 
 	return n.storeComparison(ctx, c)

@@ -53,11 +53,11 @@ func (a *Authority) sendChanges(ctx context.Context, j *workers.Job) error {
 	}
 
 	// Until a person confirms it, the source's name may belong to a different table.
-	if sourceHold == nil || a.shared.IsDryRun {
-		a.updateSummary(ctx)
+	if sourceHold != nil && !a.shared.IsDryRun {
+		return nil
 	}
 
-	return nil
+	return a.updateSummary()
 }
 
 // refreshConfirmedCode reads the code that a person has confirmed.

@@ -57,11 +57,15 @@ func TestWhatAnAuthorityNeeds(t *testing.T) {
 		change func(*Authority)
 		want   needs
 	}{
-		"all is well":                {func(*Authority) {}, needs{NeedsRoutine, false, false}},
-		"it has missed a comparison": {func(a *Authority) { a.agenda.awaitsComparison = true }, needs{NeedsRoutine, true, false}},
+		"all is well": {func(*Authority) {}, needs{NeedsRoutine, false, false}},
+		"it has missed a comparison": {
+			func(a *Authority) { a.agenda.awaitsComparison = true }, needs{NeedsRoutine, true, false},
+		},
 		"it has lost its comparison": {(*Authority).discardComparisons, needs{NeedsNothing, true, false}},
 		"it has just dropped out":    {func(a *Authority) { a.finishPoll(errBadRow) }, needs{NeedsRetry, true, true}},
-		"its log was read late":      {func(a *Authority) { a.agenda.awaitsRows = true }, needs{NeedsNothing, false, false}},
+		"its log was read late": {
+			func(a *Authority) { a.agenda.awaitsRows = true }, needs{NeedsNothing, false, false},
+		},
 		"the node is down":           {func(a *Authority) { a.finishPoll(errNodeDown) }, needs{NeedsLog, false, true}},
 		"its table looks incomplete": {func(a *Authority) { a.hold = &limit.Hold{} }, needs{NeedsRetry, false, true}},
 		"its mass change is held": {
@@ -169,7 +173,8 @@ func TestFailedComparison(t *testing.T) {
 			n.finishComparison(t.Context(), nil, &Comparison{err: test.err})
 		}
 
-		if got := n.table.canPoll() && n.attempts.err == nil; got != test.wantsPolls || n.attempts.hasDroppedOut == got {
+		got := n.table.canPoll() && n.attempts.err == nil
+		if got != test.wantsPolls || n.attempts.hasDroppedOut == got {
 			t.Errorf("%s: polls continue = %t, dropped out = %t", test.name, got, n.attempts.hasDroppedOut)
 		}
 
@@ -293,7 +298,9 @@ func TestAuthorityThatMayNotSendAfterPoll(t *testing.T) {
 		change               func(*Authority)
 		wantInRound, wantDue bool
 	}{
-		"it has not read its log":                    {func(a *Authority) { a.agenda.awaitsRows = false }, false, false},
+		"it has not read its log": {
+			func(a *Authority) { a.agenda.awaitsRows = false }, false, false,
+		},
 		"a comparison has read the log since":        {readLogAgain, true, false},
 		"it has lost its comparison in the meantime": {(*Authority).discardComparisons, true, true},
 	} {
@@ -390,12 +397,14 @@ func TestPolledLiftAsksForComparison(t *testing.T) {
 		"a lifted suspension":      {"暂扣,", "正常,", true},
 		"a repaired date":          {"正常,soon", "正常,长期", true},
 		"a date that is still bad": {"正常,soon", "正常,soon", false},
+		"a time in the future":     {"暂扣,", "正常,,2999-01-01", false},
 		"a suspension":             {"正常,", "暂扣,", false},
 	} {
 		n := newOffline(t)
 		export := func(cells string) polledTable {
-			rows := numberedRows(1, 1, "$ID,"+cells) + numberedRows(2, 9, "$ID,正常,")
-			return polledTable{exportOf("identifier,status,expires", rows)}
+			cells += strings.Repeat(",", 2-strings.Count(cells, ","))
+			rows := numberedRows(1, 1, "$ID,"+cells) + numberedRows(2, 9, "$ID,正常,,")
+			return polledTable{exportOf("identifier,status,expires,changed", rows)}
 		}
 
 		n.source = export(test.before)

@@ -7,8 +7,9 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/parse"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/tools/connector/limit"
@@ -18,14 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-const (
-	// summaryInterval is the time after which a summary is sent again although it has no news.
-	summaryInterval = time.Hour
-	// summaryTimeout bounds the time for which a summary keeps an authority and its worker busy.
-	summaryTimeout = 5 * time.Second
-	// summaryPause is how long no authority sends a summary after one has timed out.
-	summaryPause = time.Minute
-)
+// summaryInterval is the time after which a summary is sent again although it has no news.
+const summaryInterval = time.Hour
 
 // Gaps says how many of an authority's licences in force would be turned away. It is immutable.
 type Gaps struct {
@@ -36,47 +31,78 @@ type Gaps struct {
 
 // summaryState is what an authority remembers of its summaries.
 type summaryState struct {
-	gaps     Gaps
-	hold     limit.Hold // at the last count; zero if there was none
-	sentAt   time.Time
-	sentNews uint64 // see newsOf
+	gaps       Gaps
+	hold       limit.Hold // at the last count; zero if there was none
+	queuedAt   time.Time
+	queuedNews uint64 // see newsOf
 }
 
-// summaryRoute is what all authorities know about the node's route for summaries. It is safe for concurrent use.
-type summaryRoute struct {
-	isFailing   atomic.Bool
-	pausedUntil atomic.Int64 // in Unix seconds
+// A summaryPush sends one summary.
+type summaryPush func(context.Context) error
+
+// HasSummaryToSend reports whether SendSummary has something to do.
+func (a *Authority) HasSummaryToSend() bool { return a.queuedSummary.Load() != nil }
+
+// SendSummary sends the latest summary, unless it has been sent already. It runs beside the authority's steps, so
+// it delays none of them. Calls must not run concurrently.
+func (a *Authority) SendSummary(ctx context.Context) error {
+	push := a.queuedSummary.Load()
+	if push == nil {
+		return nil
+	}
+
+	if err := (*push)(ctx); err != nil {
+		return err
+	}
+
+	a.queuedSummary.CompareAndSwap(push, nil) // a step may have queued a later one
+	return nil
 }
 
-// updateSummary counts the licences in force again if a comparison or a hold may have changed the result. It sends
-// the result if that has news, or is due. A failure is only logged, and the next comparison tries again.
-func (a *Authority) updateSummary(ctx context.Context) {
+// updateSummary counts the licences in force again if a comparison or a hold may have changed the result.
+func (a *Authority) updateSummary() error {
 	hold := *cmp.Or(a.hold, new(limit.Hold))
 	if !a.agenda.needsSummary && hold == a.summary.hold {
-		return
+		return nil
+	}
+
+	summary, err := a.countLicences()
+	if err != nil {
+		return err
 	}
 
 	a.agenda.needsSummary = false
 	a.summary.hold = hold
-	summary, err := a.countLicences()
-	if err != nil {
-		a.logSummaryResult(err)
-		return
-	}
+	a.queueSummary(summary)
+	return nil
+}
 
+// summarizeRefusedLoad counts all licences of a first load that has been refused as turned away, unless a
+// different connector has vouched for them.
+func (a *Authority) summarizeRefusedLoad(census parse.Census) {
+	if !a.info.HasHadHeartbeat() {
+		a.queueSummary(api.SourceSummary{Problems: map[string]int{api.ProblemNotLoaded: census.Total()}})
+	}
+}
+
+// queueSummary completes a summary, and leaves it for SendSummary if it has news or is due.
+func (a *Authority) queueSummary(summary api.SourceSummary) {
 	a.summary.gaps = findGaps(&summary, a.info.Anchors)
 	summary.LimitTypes()
+	summary.Source = a.shared.SourceName
+	summary.Store, summary.Strays = a.shared.CountStrays()
+
+	// One authority is enough to tell the node about the strays.
+	haveStraysChanged := a.shared.queuedStrays.Swap(int64(summary.Strays)) != int64(summary.Strays)
 	news := newsOf(&summary)
-	isDue := news != a.summary.sentNews || time.Since(a.summary.sentAt) >= summaryInterval
-	isPaused := time.Now().Unix() < a.shared.summaries.pausedUntil.Load()
-	if a.shared.IsDryRun || !isDue || isPaused {
+	isDue := news != a.summary.queuedNews || time.Since(a.summary.queuedAt) >= summaryInterval
+	if a.shared.IsDryRun || (!isDue && !haveStraysChanged) {
 		return
 	}
 
-	if err := a.sendSummary(ctx, summary); err == nil {
-		a.summary.sentAt = time.Now()
-		a.summary.sentNews = news
-	}
+	a.summary.queuedAt = time.Now()
+	a.summary.queuedNews = news
+	a.queuedSummary.Store(new(summaryPush(a.session.PrepareSummary(summary))))
 }
 
 // countLicences returns the census of the last comparison, with the problems that only the log shows.
@@ -108,9 +134,7 @@ func (a *Authority) countLicences() (api.SourceSummary, error) {
 	}
 
 	summary := census.Summary()
-	summary.Source = a.shared.SourceName
 	summary.Held = heldCount
-	summary.Strays = a.shared.CountStrays(a.code)
 	return summary, v.Close()
 }
 
@@ -118,6 +142,9 @@ func (a *Authority) countLicences() (api.SourceSummary, error) {
 func findGaps(summary *api.SourceSummary, anchors []list.Anchor) (gaps Gaps) {
 	for _, count := range summary.Problems {
 		gaps.InForce += count
+	}
+
+	if gaps.InForce > 0 {
 		gaps.Problems = summary.Problems
 	}
 
@@ -142,31 +169,5 @@ var newsSeed = maphash.MakeSeed()
 
 // newsOf returns a hash of what is worth sending at once. The number of licences of each type changes all day.
 func newsOf(s *api.SourceSummary) uint64 {
-	return maphash.String(newsSeed, fmt.Sprint(s.Problems, slices.Sorted(maps.Keys(s.Types)), s.Held, s.Strays))
-}
-
-func (a *Authority) sendSummary(ctx context.Context, summary api.SourceSummary) error {
-	sendCtx, cancel := context.WithTimeout(ctx, summaryTimeout)
-	defer cancel()
-
-	err := a.session.PushSummary(sendCtx, summary)
-	if ctx.Err() != nil {
-		return err
-	}
-
-	if err != nil && sendCtx.Err() != nil { // thousands of timeouts would keep the heartbeats waiting for workers
-		a.shared.summaries.pausedUntil.Store(time.Now().Add(summaryPause).Unix())
-	}
-
-	a.logSummaryResult(err)
-	return err
-}
-
-// logSummaryResult logs the first of a series of failures, which usually concerns all authorities.
-func (a *Authority) logSummaryResult(err error) {
-	wasFailing := a.shared.summaries.isFailing.Swap(err != nil)
-	if err != nil && !wasFailing {
-		a.log.Warn("cannot report how many licences would be turned away; statuses and heartbeats are not affected",
-			"error", err)
-	}
+	return maphash.String(newsSeed, fmt.Sprint(s.Problems, slices.Sorted(maps.Keys(s.Types)), s.Held))
 }

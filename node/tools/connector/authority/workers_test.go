@@ -72,8 +72,10 @@ func TestWhichWorkersCompare(t *testing.T) {
 		"a routine comparison": {false, snapshot.Share{Snapshot: read}, workers.Comparisons},
 		"one with files":       {false, snapshot.Share{Snapshot: read, HasPaths: true}, workers.FileComparisons},
 		"a first load":         {true, snapshot.Share{Snapshot: read, RowCount: maxShortJobRows}, workers.FirstLoads},
-		"a large first load":   {true, snapshot.Share{Snapshot: read, RowCount: maxShortJobRows + 1}, workers.LargeLoads},
-		"an unreadable table":  {true, snapshot.Share{Snapshot: failed}, workers.Comparisons},
+		"a large first load": {
+			true, snapshot.Share{Snapshot: read, RowCount: maxShortJobRows + 1}, workers.LargeLoads,
+		},
+		"an unreadable table": {true, snapshot.Share{Snapshot: failed}, workers.Comparisons},
 	} {
 		c := Comparison{StartsLoading: test.startsLoading}
 		if got := c.Kind(test.share); got != test.want {

@@ -53,20 +53,25 @@ type Doubts struct {
 }
 
 // StorePoll makes the rows of a poll pending if they say something new. If it stores any, it starts a new pass.
+// It returns what it has found but must leave to a comparison.
 func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFunc) (doubts Doubts, _ error) {
 	err := storeRows(ctx, store, poll.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
 		r.SetReadTime(poll.AsOf.UnixMicro())
 		stored := w.lookup(r.Key)
-		isUsable := r.PrepareIncremental(stored.latest())
-		if !isUsable && isLift(r, stored.latest()) {
-			doubts.HasLift = true
-		}
+		prev := stored.latest()
 
-		if !isUsable || (poll.IgnoresValidRows && r.Status == statuslog.StatusValid) {
+		// A poll may have missed other rows of the licence, so not every row may replace the stored one.
+		mayReplace := r.PrepareIncremental(prev)
+		if !mayReplace {
+			doubts.HasLift = doubts.HasLift || isLift(r, prev)
 			return
 		}
 
-		doubts.MisnamedCount += CountNewMisnamedRows(r, stored.latest())
+		if poll.IgnoresValidRows && r.Status == statuslog.StatusValid {
+			return
+		}
+
+		doubts.MisnamedCount += CountNewMisnamedRows(r, prev)
 		next, hasChanged := w.inherit(r, stored)
 		w.write(r, &next, stored, hasChanged)
 	})
@@ -76,7 +81,7 @@ func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFu
 
 // isLift reports whether r would let a licence pass again whose stored row is prev.
 func isLift(r, prev *rules.Row) bool {
-	isSound := r.NamesValidLicence() && !r.HasBadExpires
+	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.HasBadChanged // every poll reads a future time
 	return isSound && !prev.NamesValidLicence() && !prev.ImpliedByHigherVersion
 }
 

@@ -81,12 +81,15 @@ func (c *comparer) compareRows(ctx context.Context, read *parse.Result) error {
 			return err
 		}
 
+		var counted *rules.Row
+		if len(group) > 1 {
+			counted = read.Census.Merge(group, c.now)
+		}
+
 		r := rules.MergeRows(group)
 		r.SetReadTime(c.result.asOf.UnixMicro())
-		if r.Flaw == rules.ProblemTwice {
-			for i := range group {
-				read.Census.Block(&group[i], rules.ProblemTwice, c.now)
-			}
+		if r.Flaw == rules.ProblemTwice && counted != nil {
+			read.Census.Block(counted, rules.ProblemTwice, c.now)
 		}
 
 		for stored.peek() != nil && stored.peek().Key.Less(r.Key) {

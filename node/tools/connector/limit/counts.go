@@ -192,9 +192,10 @@ func suggestsWrongQuery(r *rules.Row) bool {
 // isPlausibleFirstLoad reports whether a first load of rowCount rows needs no confirmation. It has years
 // of changes, but few tables have mostly adverse rows or only bad ones.
 func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) bool {
-	hasTooManyAdverse := isMostlyAdverse(c.Adverse-c.impliedAdverse, rowCount, limits)
-	hasTooManyFlaws := c.Flawed > min(limits.Flawed, max(rowCount-1, 0))
-	return !hasTooManyAdverse && !hasTooManyFlaws && c.Lifted <= limits.Lifted
+	statedAdverse := c.Adverse - c.impliedAdverse // a superseded lower version has no row of its own
+	hasOnlyFlaws := c.Flawed > 0 && c.Flawed >= rowCount
+	exceedsLimits := c.Flawed > limits.Flawed || c.Lifted > limits.Lifted
+	return !isMostlyAdverse(statedAdverse, rowCount, limits) && !hasOnlyFlaws && !exceedsLimits
 }
 
 func isMostlyAdverse(adverseCount, rowCount int, limits ChangeCounts) bool {

@@ -162,22 +162,25 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 	return true, c.chargeLifts(&counts, limits, now)
 }
 
-// chargeAdverse charges the new adverse statuses to the budgets, or else holds them.
+// chargeAdverse charges the new adverse statuses to the budgets. If they do not fit, it holds those of all passes up to
+// the current one.
 func (c *Checker) chargeAdverse(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
-	c.Store.Adverse = c.Store.Pass
-	fits, err := c.spendWithTable(ChangeCounts{Adverse: counts.newAdverse}, limits, now)
-	if !fits {
-		c.Store.Held = c.Store.Pass
+	currentPass := c.Store.Pass
+	c.Store.Adverse = currentPass
+	isCharged, err := c.spendWithTable(ChangeCounts{Adverse: counts.newAdverse}, limits, now)
+	if err != nil || !isCharged {
+		c.Store.Held = currentPass
 	}
 
 	return err
 }
 
-// chargeLifts charges the new reinstatements to the budgets, or else holds them.
+// chargeLifts is like chargeAdverse, for the new reinstatements. The repair of a bad row is free.
 func (c *Checker) chargeLifts(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
-	fits, err := c.spendWithTable(ChangeCounts{Lifted: counts.Lifted - counts.repairs}, limits, now)
-	if !fits {
-		c.Store.HeldLifts = c.Store.Pass
+	currentPass := c.Store.Pass
+	isCharged, err := c.spendWithTable(ChangeCounts{Lifted: counts.Lifted - counts.repairs}, limits, now)
+	if err != nil || !isCharged {
+		c.Store.HeldLifts = currentPass
 	}
 
 	return err

@@ -34,6 +34,19 @@ func (c Census) Clone() Census {
 	return clone
 }
 
+// Total returns the number of licences in force.
+func (c Census) Total() (total int) {
+	for _, count := range c.problems {
+		total += count
+	}
+
+	for _, count := range c.types {
+		total += *count
+	}
+
+	return total
+}
+
 // Summary returns the counts as a node takes them, without the name of the source.
 func (c Census) Summary() api.SourceSummary {
 	summary := api.SourceSummary{Problems: map[string]int{}, Types: map[string]int{}}
@@ -50,21 +63,52 @@ func (c Census) Summary() api.SourceSummary {
 	return summary
 }
 
+// Merge counts the source rows that give the parsed rows of one key as a single licence. It returns one of those
+// rows, or nil if none has been counted by its type.
+func (c Census) Merge(group []rules.Row, now trust.Time) (counted *rules.Row) {
+	for _, r := range group {
+		switch {
+		case !isCountedByType(&r, now):
+		case counted == nil:
+			counted = &r
+		default:
+			c.remove(&r)
+		}
+	}
+
+	return counted
+}
+
 // Block records a problem that only the other rows or the log can show. It does nothing unless r, a row as it was
 // parsed, stands for a source row that has been counted by its type.
 func (c Census) Block(r *rules.Row, problem rules.Problem, now trust.Time) {
-	isBareFile := r.AffirmsFile && (r.UsesLicenceKey || r.LicenceSubjects == nil)
-	isLicence := r.Key.Kind() == statuslog.KindCredential && !isDerived(r)
-	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.IsMissing
-	isCounted := (isLicence || isBareFile) && isSound
-	if !isCounted || hasExpired(r, now) {
+	if !isCountedByType(r, now) {
 		return
 	}
 
-	if count := c.types[typeOf(r)]; count != nil && *count > 0 { // a poll may have added the row since
-		*count--
+	if wasCounted := c.remove(r); wasCounted {
 		c.problems[problem]++
 	}
+}
+
+// isCountedByType reports whether r is the main row of a source row in force that has no flaw against it.
+func isCountedByType(r *rules.Row, now trust.Time) bool {
+	isBareFile := r.AffirmsFile && (r.UsesLicenceKey || r.LicenceSubjects == nil)
+	isLicence := r.Key.Kind() == statuslog.KindCredential && !isDerived(r) && !isProbablyMistyped(r)
+	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.IsMissing
+	isInForce := isSound && !hasExpired(r, now)
+	return (isLicence || isBareFile) && isInForce
+}
+
+// remove takes one licence from the type of r. It reports false if there is none, because a poll has added r since.
+func (c Census) remove(r *rules.Row) (wasCounted bool) {
+	count := c.types[typeOf(r)]
+	if count == nil || *count == 0 {
+		return false
+	}
+
+	*count--
+	return true
 }
 
 func (c Census) add(entry *censusEntry) {
@@ -112,6 +156,8 @@ func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
 		return r.Flaw
 	case r.HasBadExpires:
 		return rules.ProblemBadTime
+	case isProbablyMistyped(r):
+		return rules.ProblemOddIdentifier
 	case r.AffirmsFile && r.Flaw >= rules.ProblemBadTime && !p.isAffirmed(r): // only a first affirmation waits
 		return r.Flaw
 	}
@@ -120,6 +166,13 @@ func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
 }
 
 func (p *parser) isAffirmed(r *rules.Row) bool { return p.logView != nil && p.logView.IsAffirmed(r) }
+
+// isProbablyMistyped reports whether r has an irregular identifier that the authority has not confirmed with
+// the prefix. The holder's licence is then likely to have a different one, which is not listed.
+func isProbablyMistyped(r *rules.Row) bool {
+	isIrregular := r.Flaw == rules.ProblemOddIdentifier || r.Flaw == rules.ProblemLowerVersions
+	return isIrregular && !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)
+}
 
 // isDerived reports whether r is only the licence key or a lower version of its source row.
 func isDerived(r *rules.Row) bool { return r.IsLicenceKey() || r.ImpliedByHigherVersion }

@@ -140,11 +140,14 @@ func (s *Session) Heartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) 
 	return profile, nil
 }
 
-// PushSummary sends the summary of the authority's source.
-func (s *Session) PushSummary(ctx context.Context, summary api.SourceSummary) error {
-	_, err := callWithRetry(ctx, s.node, func() (struct{}, error) {
-		return struct{}{}, s.node.Client.PushSummary(ctx, s.token, summary)
-	})
+// PrepareSummary returns a function that sends a summary with the token that is in use now. Any goroutine may call it.
+func (s *Session) PrepareSummary(summary api.SourceSummary) (push func(context.Context) error) {
+	token := s.token
+	return func(ctx context.Context) error {
+		_, err := callWithRetry(ctx, s.node, func() (struct{}, error) {
+			return struct{}{}, s.node.Client.PushSummary(ctx, token, summary)
+		})
 
-	return err
+		return err
+	}
 }

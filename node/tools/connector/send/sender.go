@@ -131,10 +131,12 @@ func (s *Sender) newItem(r *rules.Row, round *Round) item {
 	return it
 }
 
-// holdItem reports a held row, and replaces its events by its hold mark, if it gets one.
+// holdItem reports a held row, and drops its events. If the row would end a licence that passes now, it sends a
+// hold mark in their place, unless the limits allow none.
 func (s *Sender) holdItem(it *item, round *Round) {
 	r := it.row
-	if it.decision.Problem != 0 || it.decision.Effect != (rules.Effect{}) {
+	isPlainListing := it.decision.Problem == 0 && it.decision.Effect == (rules.Effect{})
+	if !isPlainListing { // a person has nothing to check in such a row
 		round.AddLine(r, rules.ChooseProblem(it.decision.Problem, rules.ProblemUnconfirmed))
 	}
 

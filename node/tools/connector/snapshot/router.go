@@ -102,7 +102,14 @@ func (r *StoreRouter) Route(ctx context.Context, row *source.Row) (code string, 
 	isConnected = r.cfg.IsConnected(code)
 	switch {
 	case !isConnected:
-		r.countStray(code, row, isKnownStatus && status == statuslog.StatusValid && !row.Malformed)
+		isValid := isKnownStatus && status == statuslog.StatusValid && !row.Malformed
+		r.countStray(code, isValid)
+
+		// As for a connected authority, a licence with an unreadable status counts too.
+		mayBeValid := isValid || (!isKnownStatus && row.Fields[source.ColumnIdentifier] != "")
+		if mayBeValid && !row.HasExpired(r.cfg.Zone, time.Now()) {
+			r.straysInForce++
+		}
 	case !isKnownStatus:
 		r.unmappedWords.Add(row)
 	case status != statuslog.StatusValid && status != statuslog.StatusExpired:
@@ -171,7 +178,7 @@ func issuerPart(cell string) string {
 	return issuer
 }
 
-func (r *StoreRouter) countStray(code string, row *source.Row, isValid bool) {
+func (r *StoreRouter) countStray(code string, isValid bool) {
 	_, isCounted := r.strays[code]
 	if !isCounted && (len(r.strays) >= maxStrayCodes || !isSafeToQuote(code)) {
 		code = ""
@@ -185,9 +192,6 @@ func (r *StoreRouter) countStray(code string, row *source.Row, isValid bool) {
 	}
 
 	r.strays[code] = count
-	if isValid && !row.HasExpired(r.cfg.Zone, time.Now()) {
-		r.straysInForce++
-	}
 }
 
 // isSafeToQuote reports whether a cell is certainly a credit code. Some identity numbers pass for one.
@@ -217,5 +221,5 @@ func (r *StoreRouter) Strays() []StrayCount {
 	return strays
 }
 
-// StraysInForce returns the number of strays that say valid and have not expired.
+// StraysInForce returns the number of strays that may be valid, and have not expired.
 func (r *StoreRouter) StraysInForce() int { return r.straysInForce }

@@ -70,6 +70,9 @@ func visitRows(ctx context.Context, data []byte, visit func(*source.Row) error) 
 	return nil
 }
 
+// savedFieldCount is the number of fields that a share keeps. The later ones are not for the authority.
+const savedFieldCount = int(source.ColumnAuthority)
+
 // The flags of an encoded source row.
 const (
 	hasChangedColumnFlag = 1 << iota
@@ -90,7 +93,7 @@ func appendSourceRow(b []byte, row *source.Row) []byte {
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(row.Line))
 	b = binary.AppendUvarint(b, uint64(row.SpellingChecksum))
-	for _, field := range row.Fields[:source.ColumnAuthority] {
+	for _, field := range row.Fields[:savedFieldCount] {
 		b = append(binary.AppendUvarint(b, uint64(len(field))), field...)
 	}
 
@@ -111,17 +114,23 @@ func (d *sourceRowDecoder) decode(row *source.Row) bool {
 	row.Malformed = flags&isMalformedFlag != 0
 	row.Line = int(d.readUvarint())
 	row.SpellingChecksum = uint32(d.readUvarint())
-	for i := range source.ColumnAuthority {
-		size := d.readUvarint()
-		if size > uint64(len(d.data)) {
-			return false
-		}
-
-		row.Fields[i] = d.text[:size]
-		d.skip(int(size))
+	for i := range savedFieldCount {
+		row.Fields[i] = d.readString()
 	}
 
 	return !d.isCorrupt
+}
+
+func (d *sourceRowDecoder) readString() string {
+	size := d.readUvarint()
+	if size > uint64(len(d.text)) {
+		d.isCorrupt = true
+		return ""
+	}
+
+	text := d.text[:size]
+	d.skip(len(text))
+	return text
 }
 
 func (d *sourceRowDecoder) readUvarint() uint64 {

@@ -29,7 +29,8 @@ func TestProposedRowsNeedConfirmation(t *testing.T) {
 				r.FirstSeenPass = s.Pass
 				value := appendRow(nil, &r)[len(r.Key):]
 				flags, size := binary.Varint(value)
-				w.set(TablePending, r.Key[:], append(binary.AppendVarint(r.Key[:], flags|proposedRowFlag), value[size:]...))
+				marked := append(binary.AppendVarint(r.Key[:], flags|proposedRowFlag), value[size:]...)
+				w.set(TablePending, r.Key[:], marked)
 			}
 		},
 		"killed after the migration's first commit": func(s *Store, w *Batch) {
@@ -59,7 +60,8 @@ func TestProposedRowsNeedConfirmation(t *testing.T) {
 
 			for _, r := range rows {
 				stored := v.Pending(r.Key)
-				if d := v.Decide(stored, trust.TimeOf(time.Now())); !d.Effect.NeedsConfirmation || !s.Holds(stored, d.Effect) {
+				d := v.Decide(stored, trust.TimeOf(time.Now()))
+				if !d.Effect.NeedsConfirmation || !s.Holds(stored, d.Effect) {
 					t.Errorf("Decide(%s).Effect = %+v, want a hold until a confirmation", r.Status, d.Effect)
 				}
 			}

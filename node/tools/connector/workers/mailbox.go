@@ -54,8 +54,8 @@ func (m *Mailbox) Post(j *Job, step func(*Job)) {
 		j.group.jobs.Add(1)
 		m.letters = append(m.letters, letter{group: j.group, kind: j.kind, step: step})
 	}
-	m.mu.Unlock()
 
+	m.mu.Unlock()
 	if !wasBusy {
 		step(j)
 		m.handOver()

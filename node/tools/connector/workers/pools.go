@@ -20,6 +20,7 @@ const (
 	FileComparisons // likewise
 	Batches         // changes that are small, but may come from thousands of authorities at once
 	Listings
+	Summaries
 
 	// The long kinds come last.
 	Backlogs   // long logs and large changes of authorities that are already loaded
