@@ -124,8 +124,11 @@ func (c *Comparison) Finish(ctx context.Context, j *workers.Job) {
 		a.finishComparison(ctx, j, c)
 		if c.differences != nil {
 			c.differences.Rows.Close()
-			c.differences = nil // c lives as long as the slowest authority needs
 		}
+
+		// c lives as long as the slowest authority needs.
+		c.read = nil
+		c.differences = nil
 
 		a.publishStatus() // an authority that is no longer comparing must not seem to need a comparison
 		a.isComparing.Store(false)

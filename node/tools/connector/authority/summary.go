@@ -107,7 +107,7 @@ func (a *Authority) queueSummary(summary api.SourceSummary) {
 
 // countLicences returns the census of the last comparison, with the problems that only the log shows.
 func (a *Authority) countLicences() (api.SourceSummary, error) {
-	census := a.table.comparison.census.Clone()
+	census := a.table.comparison.census.Unpack()
 	now := trust.TimeOf(time.Now())
 	v := a.store.NewView()
 	heldCount := 0

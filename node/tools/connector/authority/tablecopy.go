@@ -37,7 +37,7 @@ type storedComparison struct {
 	source.ReadResult
 	info        *remote.Authority // as it was before the table was read
 	counts      parse.Counts
-	census      parse.Census
+	census      parse.PackedCensus
 	orphanCount int
 	signs       limit.Signs
 }
@@ -65,7 +65,7 @@ func (t *tableCopy) recordComparison(c *Comparison) {
 		ReadResult:  c.read.ReadResult,
 		info:        c.info,
 		counts:      c.read.Counts,
-		census:      c.read.Census,
+		census:      c.read.Census.Pack(),
 		orphanCount: c.differences.OrphanCount,
 		signs:       c.signs,
 	}

@@ -2,8 +2,8 @@ package parse
 
 import (
 	"cmp"
-	"maps"
 	"strings"
+	"unique"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
@@ -24,14 +24,42 @@ const maxCensusTypes = 1000
 
 func newCensus() Census { return Census{problems: map[rules.Problem]int{}, types: map[string]*int{}} }
 
-// Clone returns a copy that does not change with c.
-func (c Census) Clone() Census {
-	clone := Census{problems: maps.Clone(c.problems), types: make(map[string]*int, len(c.types))}
-	for code, count := range c.types {
-		clone.types[code] = new(*count)
+// A PackedCensus is an immutable Census in a fraction of the memory, which matters with 10,000 authorities.
+type PackedCensus []packedCount
+
+// A packedCount has either a problem or a type.
+type packedCount struct {
+	typeCode unique.Handle[string]
+	count    int
+	problem  rules.Problem
+}
+
+// Pack returns the present counts.
+func (c Census) Pack() PackedCensus {
+	packed := make(PackedCensus, 0, len(c.problems)+len(c.types))
+	for problem, count := range c.problems {
+		packed = append(packed, packedCount{problem: problem, count: count})
 	}
 
-	return clone
+	for code, count := range c.types {
+		packed = append(packed, packedCount{typeCode: unique.Make(code), count: *count})
+	}
+
+	return packed
+}
+
+// Unpack returns a new Census with the counts of p.
+func (p PackedCensus) Unpack() Census {
+	c := newCensus()
+	for _, entry := range p {
+		if entry.problem != 0 {
+			c.problems[entry.problem] = entry.count
+		} else {
+			c.types[entry.typeCode.Value()] = new(entry.count)
+		}
+	}
+
+	return c
 }
 
 // Total returns the number of licences in force.
