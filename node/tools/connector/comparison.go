@@ -60,8 +60,13 @@ func (c *Connector) compare(ctx context.Context, run *comparison, jobs *workers.
 	run.tableReadAt = time.Now()
 	run.finishedAt = run.tableReadAt
 	run.trustList = c.shared.Node.LatestTrustList()
+	if err != nil {
+		run.err = err
+		return
+	}
+
 	if len(parts) == 0 {
-		run.err = cmp.Or(err, c.table.members().commonFailure())
+		run.err = c.table.members().commonFailure()
 		return
 	}
 

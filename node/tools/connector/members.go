@@ -46,7 +46,9 @@ func (m *members) commonFailure() error {
 			return nil
 		}
 
-		firstErr = cmp.Or(firstErr, err)
+		if firstErr == nil {
+			firstErr = err
+		}
 	}
 
 	return firstErr

@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -59,7 +58,11 @@ func (c *Connector) sendChangesAndListings(ctx context.Context) error {
 
 		turn := &authority.Turn{Deadline: time.Now().Add(duration), OnBatch: c.progress.reportListings}
 		c.sendListings(ctx, turn, waitForAll)
-		if err := cmp.Or(ctx.Err(), c.table.members().commonFailure()); err != nil || !c.hasListingsToSend() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		if err := c.table.members().commonFailure(); err != nil || !c.hasListingsToSend() {
 			return err
 		}
 	}
@@ -94,7 +97,11 @@ func (c *Connector) completePass(ctx context.Context) (hasSkipped bool, _ error)
 
 	c.cancelComparison()
 	<-c.startComparison(ctx, waitForAll)
-	return false, cmp.Or(c.collectComparison().err, ctx.Err())
+	if run := c.collectComparison(); run.err != nil {
+		return false, run.err
+	}
+
+	return false, ctx.Err()
 }
 
 // mustWaitForComparison reports whether a round cannot end without a read of the whole table.

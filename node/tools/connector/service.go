@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -102,12 +101,14 @@ func (s *service) makePass(ctx context.Context) error {
 		s.collectComparison()
 	}
 
-	var comparisonErr error
-	if s.lastComparison != nil {
-		comparisonErr = s.lastComparison.err
+	switch last := s.lastComparison; {
+	case last != nil && last.err != nil:
+		return last.err
+	case pollErr != nil:
+		return pollErr
 	}
 
-	return cmp.Or(comparisonErr, pollErr, s.table.members().commonFailure())
+	return s.table.members().commonFailure()
 }
 
 // endsService reports whether the result of a pass is an error that waiting would not fix.

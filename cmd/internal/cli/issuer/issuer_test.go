@@ -124,7 +124,7 @@ func TestInitBesideTheProfile(t *testing.T) {
 	d.runAndExpect("init --name other", cli.ExitCouldNotRun, "already contains the keys")
 	d.runAndExpect("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitOK, "HT1:")
 	d.rejected = nil // the fake node could not list the code
-	d.responses = map[string]any{"/v1/refusals": api.Refusals{}}
+	d.responses = map[string]any{"/v1/refusals": api.Refusals{}, "/v1/gaps": api.GapReport{}}
 	d.runAndExpect("show", cli.ExitOK, "The authority signs its own statuses")
 
 	d.authority.Authority = otherAuthority

@@ -1,7 +1,6 @@
 package authority
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
@@ -65,12 +64,16 @@ var errHeartbeatOverdue = errors.New("the heartbeat is overdue, because no recen
 
 // Failure returns why the authority cannot keep its licences valid, apart from a hold, or nil.
 func (s *Status) Failure() error {
-	var overdueErr error
-	if !s.expiresAt.IsZero() && time.Now().After(s.expiresAt) { // an authority that is stuck publishes nothing
-		overdueErr = errHeartbeatOverdue
+	switch {
+	case s.SendErr != nil:
+		return s.SendErr
+	case s.tableErr != nil:
+		return s.tableErr
+	case !s.expiresAt.IsZero() && time.Now().After(s.expiresAt): // an authority that is stuck publishes nothing
+		return errHeartbeatOverdue
 	}
 
-	return cmp.Or(s.SendErr, s.tableErr, overdueErr, s.intervalErr)
+	return s.intervalErr
 }
 
 // publishStatus must be called by the owner of the mailbox.
