@@ -98,7 +98,8 @@ func (c *Connector) compare(ctx context.Context, run *comparison, jobs *workers.
 	run.finishedAt = *cmp.Or(lastComparedAt.Load(), new(time.Now()))
 }
 
-// maxWaitForAuthorities returns how long each step of a comparison waits for slow authorities.
+// maxWaitForAuthorities returns how long each step of a comparison waits for slow authorities: a minute, or a
+// sixteenth of the shortest heartbeat interval if that is less.
 func (c *Connector) maxWaitForAuthorities() time.Duration {
 	return c.capByHeartbeatInterval(time.Minute, 16)
 }
@@ -118,7 +119,7 @@ func (c *Connector) gatherParts(ctx context.Context, wait waitFunc) (parts []*au
 	}
 
 	wait(c.whenDone(jobs), c.maxWaitForAuthorities())
-	for range len(joined) {
+	for range len(joined) { // an authority that joins later misses this comparison
 		part := <-joined
 		part.Begin()
 		parts = append(parts, part)
@@ -163,6 +164,7 @@ func (c *Connector) startParts(
 // sortParts puts the authorities that depend on a heartbeat first, the largest first so that the
 // workers finish together. The first loads follow, the smallest first so that most authorities are served soon.
 func sortParts(parts []*authority.Comparison, s *snapshot.Snapshot) {
+	// The lowest rank comes first. Those of the first loads are positive, and the others are not.
 	rank := func(part *authority.Comparison) int {
 		rowCount := s.ShareOf(part.Authority.Code()).RowCount
 		if part.StartsLoading {
@@ -175,7 +177,8 @@ func sortParts(parts []*authority.Comparison, s *snapshot.Snapshot) {
 	slices.SortFunc(parts, func(a, b *authority.Comparison) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// collectComparison makes the running comparison the last one if it is done, and then returns it.
+// collectComparison makes the running comparison the last one if it is done, and then returns it. Otherwise it
+// returns nil without waiting.
 func (c *Connector) collectComparison() *comparison {
 	run := c.runningComparison
 	if run == nil {

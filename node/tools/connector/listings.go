@@ -25,7 +25,8 @@ func (c *Connector) sendListings(ctx context.Context, turn *authority.Turn, wait
 	}
 
 	// The last batch usually ends a little late. If it hangs, the other authorities' polls go ahead.
-	wait(c.whenDone(jobs), time.Until(turn.Deadline)+duration/2)
+	gracePeriod := duration / 2
+	wait(c.whenDone(jobs), time.Until(turn.Deadline)+gracePeriod)
 }
 
 func (c *Connector) hasListingsToSend() bool {

@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -24,8 +23,13 @@ func (m *members) any(matches func(*authority.Status) bool) bool {
 // shortestHeartbeatInterval returns 0 if no authority is known to have an interval.
 func (m *members) shortestHeartbeatInterval() (shortest time.Duration) {
 	for _, a := range m.authorities {
-		if interval := a.Status().HeartbeatInterval; interval != 0 {
-			shortest = min(cmp.Or(shortest, interval), interval)
+		interval := a.Status().HeartbeatInterval
+		if interval == 0 {
+			continue
+		}
+
+		if shortest == 0 || interval < shortest {
+			shortest = interval
 		}
 	}
 
@@ -33,7 +37,7 @@ func (m *members) shortestHeartbeatInterval() (shortest time.Duration) {
 }
 
 // commonFailure returns an error if the last attempt of every authority has failed. It returns that of the
-// first authority.
+// first authority. If no authority is connected, it returns the error of the first unusable profile, if any.
 func (m *members) commonFailure() error {
 	if len(m.authorities) == 0 && len(m.unusableProfiles) > 0 {
 		return fmt.Errorf("%s: %w", m.unusableProfiles[0].Name, m.unusableProfiles[0].Err)

@@ -68,9 +68,12 @@ func (c *Connector) sendChangesAndListings(ctx context.Context) error {
 	}
 }
 
+// maxPassesPerRound is enough for an authority that loses a race in every pass to fail with that error.
+const maxPassesPerRound = authority.MaxLostRaces
+
 // sendChanges makes passes that wait for every authority, until each has finished a round.
 func (c *Connector) sendChanges(ctx context.Context) error {
-	for range authority.MaxLostRaces { // each repetition has less to send
+	for range maxPassesPerRound { // each repetition has less to send
 		hasSkipped, err := c.completePass(ctx)
 		if err != nil {
 			return err

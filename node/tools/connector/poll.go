@@ -26,7 +26,9 @@ func (c *Connector) poll(ctx context.Context, wait waitFunc) (hasSkipped bool, _
 	for _, a := range chooseLogsToRead(idle) {
 		logReads.Start(workers.Polls, func(j *workers.Job) {
 			hasRun := a.PrepareForPoll(ctx, j)
-			skipped.CompareAndSwap(false, !hasRun)
+			if !hasRun {
+				skipped.Store(true)
+			}
 		})
 	}
 
@@ -53,7 +55,10 @@ func (c *Connector) poll(ctx context.Context, wait waitFunc) (hasSkipped bool, _
 func (c *Connector) idleAuthorities(skipped *atomic.Bool) []*authority.Authority {
 	all := c.table.members().authorities
 	idle := slices.DeleteFunc(slices.Clone(all), (*authority.Authority).IsBusy)
-	skipped.CompareAndSwap(false, len(idle) < len(all))
+	if len(idle) < len(all) {
+		skipped.Store(true)
+	}
+
 	return idle
 }
 
@@ -68,13 +73,16 @@ func (c *Connector) applyPoll(
 	jobs := c.pools.NewGroup()
 	for _, a := range authorities {
 		share := s.ShareOf(a.Code())
-		if isSkipped := a.SkipPoll(share); isSkipped {
+		hasNothingToDo := a.SkipPoll(share)
+		if hasNothingToDo {
 			continue
 		}
 
 		jobs.Start(workers.Polls, func(j *workers.Job) {
 			hasRun := a.ApplyPoll(ctx, j, share)
-			skipped.CompareAndSwap(false, !hasRun)
+			if !hasRun {
+				skipped.Store(true)
+			}
 		})
 	}
 
@@ -87,7 +95,8 @@ func (c *Connector) applyPoll(
 	return done
 }
 
-// chooseLogsToRead returns the authorities whose logs a poll must read.
+// chooseLogsToRead returns the authorities whose logs a poll must read: all that have something to send, and the few
+// whose logs were read longest ago. Those few are troubled authorities only if no healthy one needs a routine read.
 func chooseLogsToRead(authorities []*authority.Authority) []*authority.Authority {
 	var due []*authority.Authority
 	var healthy, troubled oldestLogs
@@ -103,11 +112,12 @@ func chooseLogsToRead(authorities []*authority.Authority) []*authority.Authority
 		}
 	}
 
-	if len(healthy) == 0 {
-		healthy = troubled
+	routine := healthy
+	if len(routine) == 0 {
+		routine = troubled
 	}
 
-	for _, entry := range healthy {
+	for _, entry := range routine {
 		due = append(due, entry.authority)
 	}
 

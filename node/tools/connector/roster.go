@@ -67,7 +67,8 @@ func (r *roster) refresh(ctx context.Context) error {
 	return nil
 }
 
-// connect gives each authority the tokens of its identified profiles.
+// connect gives each authority the tokens of its identified profiles, and opens those that are new. It returns these
+// authorities, and the profiles that cannot be used.
 func (r *roster) connect(profiles []Profile) *members {
 	m := &members{byCode: map[string]*authority.Authority{}}
 	tokensByCode := map[string][]string{}
@@ -147,13 +148,14 @@ func logMemberChanges(log *slog.Logger, before, after *members) {
 		}
 	}
 
-	wasUnusable := map[string]bool{}
+	// A transient error is the node's failure and not the profile's, so it is not logged here.
+	wasLogged := map[string]bool{}
 	for _, p := range before.unusableProfiles {
-		wasUnusable[p.Name] = !remote.IsTransient(p.Err)
+		wasLogged[p.Name] = !remote.IsTransient(p.Err)
 	}
 
 	for _, p := range after.unusableProfiles {
-		if !wasUnusable[p.Name] && !remote.IsTransient(p.Err) {
+		if !wasLogged[p.Name] && !remote.IsTransient(p.Err) {
 			log.Error("cannot use a profile", "profile", p.Name, "error", p.Err)
 		}
 	}

@@ -51,8 +51,10 @@ func (c *Connector) maxComparisonDelay() time.Duration {
 func (c *Connector) comparisonDelay() time.Duration {
 	last := c.lastComparison
 	maxDelay := c.maxComparisonDelay()
-	if last.err != nil { // every heartbeat is at stake, so only the nodes get a rest
-		return min(4*last.tableReadAt.Sub(last.startedAt), maxDelay)
+	if last.err != nil {
+		// Every heartbeat is at stake, so the pause depends only on how long the nodes were kept busy.
+		logReadDuration := last.tableReadAt.Sub(last.startedAt)
+		return min(4*logReadDuration, maxDelay)
 	}
 
 	if last.isOnlyWayToRead { // a revocation has no other way to arrive
@@ -63,12 +65,15 @@ func (c *Connector) comparisonDelay() time.Duration {
 		return 0
 	}
 
-	delay := min(max(100*last.duration(), 10*c.cfg.PollInterval), maxDelay)
+	routineDelay := max(100*last.duration(), 10*c.cfg.PollInterval)
+	delay := min(routineDelay, maxDelay)
 	if urgency := c.comparisonUrgency(); urgency > 0 {
-		delay = time.Duration(min(float64(delay), float64(4*last.duration())/urgency))
+		urgentDelay := float64(4*last.duration()) / urgency // at full urgency, comparisons take a fifth of the time
+		delay = time.Duration(min(float64(delay), urgentDelay))
 	}
 
-	// The heartbeat of an authority that has missed a comparison must last for three, and for two pauses.
+	// If an authority has missed a comparison, its heartbeat must last from the start of the one before to the end
+	// of the next: three comparisons and two pauses. This delay leaves the time of a fourth comparison to spare.
 	if interval := c.table.members().shortestHeartbeatInterval(); interval != 0 && c.needsOneComparison() {
 		delay = min(delay, interval/2-2*last.duration())
 	}
@@ -114,9 +119,11 @@ func (c *Connector) pauseAfterPass(duration time.Duration, err error) time.Durat
 	}
 
 	// If all authorities go through their pending rows again, the next pass will take just as long.
-	if c.table.members().any(func(s *authority.Status) bool { return !s.NeedsReconcile }) {
-		return pause
+	// The pause is then as long as the pass, so that passes do not take nearly all of the time.
+	willAllReconcile := !c.table.members().any(func(s *authority.Status) bool { return !s.NeedsReconcile })
+	if willAllReconcile {
+		return max(pause, min(duration, c.maxComparisonDelay()))
 	}
 
-	return max(pause, min(duration, c.maxComparisonDelay()))
+	return pause
 }

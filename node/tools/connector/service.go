@@ -91,13 +91,13 @@ func (s *service) run(ctx context.Context) error {
 	return nil
 }
 
-// makePass returns the failure of the table or of all authorities, or nil.
+// makePass makes one pass, and returns the failure of the table or of all authorities, or nil.
 func (s *service) makePass(ctx context.Context) error {
 	s.collectComparison()
 	hasOnlyComparisons := s.lastComparison == nil || !s.canAnyPoll()
 	_, pollErr := s.pass(ctx, s.wait)
 	if run := s.runningComparison; run != nil && hasOnlyComparisons {
-		s.wait(run.done, 0)
+		s.wait(run.done, 0) // a single authority waits for the comparison, and a store gives up at once
 		s.collectComparison()
 	}
 

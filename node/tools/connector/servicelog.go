@@ -55,7 +55,8 @@ func (l *serviceLog) recordUndatedRows(a *authority.Authority) {
 // recordStore logs the counts if they have changed by more than the progress of a load.
 func (l *serviceLog) recordStore(counts StoreCounts) {
 	isStillLoading := counts.Loading > 0 && l.storeCounts.Loading > 0
-	if counts == l.storeCounts || (isStillLoading && counts.Failing == l.storeCounts.Failing) {
+	isOnlyProgress := isStillLoading && counts.Failing == l.storeCounts.Failing
+	if counts == l.storeCounts || isOnlyProgress {
 		return
 	}
 

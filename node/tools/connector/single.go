@@ -34,7 +34,7 @@ func openSingleTable(c *Connector) (table, error) {
 
 	// Parsing takes far longer than reading, so it stands for both.
 	c.progress.onLoad = c.cfg.Progress.OnRead
-	c.reader.OnRead = func(int, int) { c.progress.advanceLoad(0) }
+	c.reader.OnRead = func(int, int) { c.progress.advanceLoad(0) } // a display prints only when it gets a report
 	shared.TrackSending = c.progress.trackSending
 
 	a, err := authority.Open(shared, "")

@@ -58,9 +58,12 @@ func (c *Connector) sendSummaries(ctx context.Context) (areAllSent bool) {
 
 // keepSendingSummaries calls sendSummaries until ctx is done.
 func (c *Connector) keepSendingSummaries(ctx context.Context) {
-	for pause := c.cfg.PollInterval; delay.Sleep(ctx, pause) == nil; {
-		pause = c.cfg.PollInterval
-		if areAllSent := c.sendSummaries(ctx); !areAllSent {
+	pause := c.cfg.PollInterval
+	for delay.Sleep(ctx, pause) == nil {
+		areAllSent := c.sendSummaries(ctx)
+		if areAllSent {
+			pause = c.cfg.PollInterval
+		} else {
 			pause = summaryRetryDelay
 		}
 	}

@@ -52,7 +52,8 @@ const slowPollsBeforeWarning = 60
 
 // checkPoll warns once if incremental reads keep taking over half the poll interval.
 func (w *warnings) checkPoll(duration, interval time.Duration) {
-	if w.slowPollCount == slowPollsBeforeWarning {
+	hasWarned := w.slowPollCount == slowPollsBeforeWarning
+	if hasWarned {
 		return
 	}
 

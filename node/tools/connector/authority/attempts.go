@@ -52,8 +52,11 @@ func (a *Authority) finishAttempt(err error) {
 }
 
 // logChangeOfFailure logs that the authority has started or stopped failing, unless that concerns all authorities.
+// err is the result of the attempt that has just ended; a.attempts.err must still be that of the previous one.
 func (a *Authority) logChangeOfFailure(err error) {
 	prevErr := a.attempts.err
+
+	// An outage or a lost race is not the authority's own failure.
 	hadFailed := prevErr != nil && !remote.IsTransient(prevErr) && !errors.Is(prevErr, remote.ErrLogChanged)
 	switch {
 	case a.attempts.hasDroppedOut && (!hadFailed || !isSameFailure(prevErr, err)):

@@ -135,6 +135,7 @@ func (c *Comparison) Finish(ctx context.Context, j *workers.Job) {
 	})
 }
 
+// finishComparison is the step that Finish posts.
 func (a *Authority) finishComparison(ctx context.Context, j *workers.Job, c *Comparison) {
 	switch {
 	case ctx.Err() != nil, a.isDisconnected.Load(): // a first load may have waited for hours
@@ -142,7 +143,8 @@ func (a *Authority) finishComparison(ctx context.Context, j *workers.Job, c *Com
 	case c.err != nil:
 		a.failComparison(c.err)
 		return
-	case c.share.ID < a.table.minComparisonID, a.info == nil: // see pushHeartbeat
+	case c.share.ID < a.table.minComparisonID, a.info == nil:
+		// The comparison was discarded while it ran, or pushHeartbeat has met a conflict and dropped a.info.
 		a.finishAttempt(remote.ErrLogChanged)
 		return
 	}
@@ -159,7 +161,7 @@ func (a *Authority) finishComparison(ctx context.Context, j *workers.Job, c *Com
 
 	a.agenda.awaitsComparison = false
 	a.attempts.hasDroppedOut = false
-	if !a.table.canSend() {
+	if !a.table.canSend() { // the log or a poll is newer than this snapshot, so the next poll sends
 		a.agenda.isDue = true
 		return
 	}
@@ -179,7 +181,8 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 
 	prevPass := a.store.Pass
 	err := compare.StoreDifferences(ctx, a.store, c.differences, a.folder.RecordDropped)
-	if a.store.Pass != prevPass || a.hold != nil { // the expiry date of a held row may have passed
+	hasStoredRows := a.store.Pass != prevPass
+	if hasStoredRows || a.hold != nil { // during a hold, the expiry date of a held row may have passed
 		a.agenda.needsReconcile = true
 	}
 

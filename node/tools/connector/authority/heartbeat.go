@@ -21,7 +21,8 @@ func (a *Authority) maySendHeartbeat() bool {
 		return false
 	}
 
-	return comparison.Standby != source.StandbyOfUnknownAge && !a.hold.StopsHeartbeat() && a.table.comparisonErr == nil
+	isAgeKnown := comparison.Standby != source.StandbyOfUnknownAge
+	return isAgeKnown && !a.hold.StopsHeartbeat() && a.table.comparisonErr == nil
 }
 
 // sendHeartbeatIfDue states that the log contains every change that the source had at the last comparison. A later
@@ -29,7 +30,8 @@ func (a *Authority) maySendHeartbeat() bool {
 // change. The caller must have marked every licence whose adverse change it holds back.
 func (a *Authority) sendHeartbeatIfDue(ctx context.Context) error {
 	comparison := a.table.comparison
-	isDue := comparison.AsOf.Sub(a.lastHeartbeatAt) >= min(time.Minute, a.info.HeartbeatInterval()/4)
+	minSpacing := min(time.Minute, a.info.HeartbeatInterval()/4)
+	isDue := comparison.AsOf.Sub(a.lastHeartbeatAt) >= minSpacing
 	if !isDue || !a.maySendHeartbeat() {
 		return nil
 	}

@@ -37,7 +37,8 @@ func (a *Authority) TakeTurn(ctx context.Context, turn *Turn) {
 		a.turns.lostRaces = 0
 		err := a.sendBacklog(ctx, turn)
 		a.turns.minSnapshotID = a.shared.NextSnapshotID()
-		if ctx.Err() != nil || (turn.MayGiveUp && remote.IsTransient(err)) {
+		isLeftToNextTurn := turn.MayGiveUp && remote.IsTransient(err)
+		if ctx.Err() != nil || isLeftToNextTurn {
 			return
 		}
 
@@ -71,6 +72,7 @@ func (a *Authority) mayTakeTurn() bool {
 	return !a.agenda.awaitsComparison
 }
 
+// sendBacklog sends batches of listings until none is left or the deadline has passed.
 func (a *Authority) sendBacklog(ctx context.Context, turn *Turn) error {
 	// A connector that has been replaced must not list rows which its successor may not have.
 	profile, err := a.session.Profile(ctx)
@@ -95,17 +97,19 @@ func (a *Authority) sendBacklog(ctx context.Context, turn *Turn) error {
 	}
 }
 
-// sendListingBatch sends one batch, unless another writer takes its number, and then reads the log.
+// sendListingBatch sends one batch, unless another writer takes its number, and then reads the log. Such a lost race
+// is an error only after MaxLostRaces in a row.
 func (a *Authority) sendListingBatch(ctx context.Context, turn *Turn) error {
 	count, err := a.sender.Listings(ctx, a.info, turn.MayGiveUp)
-	switch err = a.explainRefusal(ctx, err); {
+	err = a.explainRefusal(ctx, err)
+	switch {
 	case err == nil:
 		a.turns.lostRaces = 0
 		turn.OnBatch(count)
-	case !errors.Is(err, remote.ErrLogChanged), a.turns.lostRaces == MaxLostRaces:
-		return err
-	default:
+	case errors.Is(err, remote.ErrLogChanged) && a.turns.lostRaces != MaxLostRaces:
 		a.turns.lostRaces++
+	default:
+		return err
 	}
 
 	_, err = a.refreshLogCopy(ctx)

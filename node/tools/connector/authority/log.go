@@ -37,6 +37,9 @@ func (a *Authority) refreshLogCopy(ctx context.Context) (hasChanged bool, _ erro
 	}
 }
 
+// readLogPage adds the next page to the copy of the log, and loads the authority's details if they are missing or
+// outdated. It reports whether the copy has changed, and whether another page follows. Afterwards, the authority
+// needs a new snapshot before it may send; see tableCopy.canSend.
 func (a *Authority) readLogPage(ctx context.Context) (hasChanged, hasMore bool, _ error) {
 	page, err := a.session.ReadLog(ctx, a.store.Cursor)
 	if err != nil {

@@ -21,12 +21,13 @@ const (
 	NeedsLog              // the authority has something to send
 )
 
-// PollNeed returns the need of an authority that is not busy.
+// PollNeed returns the need of an authority that is not busy. During a hold, it looks for a new confirmation.
 func (a *Authority) PollNeed() PollNeed {
 	status := a.Status()
 	mayBeConfirmed := status.pollNeed != NeedsNothing && status.Hold != nil && !status.HasDroppedOut
 	if mayBeConfirmed {
-		if code, _ := a.folder.ConfirmedCode(); code != status.confirmedCode { // the round reports an error
+		code, _ := a.folder.ConfirmedCode() // refreshConfirmedCode reads it again, and returns any error
+		if code != status.confirmedCode {
 			return NeedsLog
 		}
 	}
@@ -37,7 +38,7 @@ func (a *Authority) PollNeed() PollNeed {
 // pollNeed is PollNeed without regard to a new confirmation.
 func (a *Authority) pollNeed() PollNeed {
 	switch {
-	case a.agenda.awaitsRows: // an earlier poll has not waited for its log
+	case a.agenda.awaitsRows: // the log has been read for an earlier poll, and only the rows are missing
 		return NeedsNothing
 	case a.table.comparison != nil && !a.table.canPoll(): // the source has only comparisons
 		return NeedsNothing
@@ -61,7 +62,9 @@ func (a *Authority) PrepareForPoll(ctx context.Context, j *workers.Job) (hasRun 
 			return
 		}
 
-		if !a.table.canPoll() { // the log was reset or has received a correction, so only a comparison helps
+		// The log was reset or has received a correction, so only a comparison helps. That counts as a lost race
+		// and not as a failure, but the next poll need not try again.
+		if !a.table.canPoll() {
 			a.attempts.err = nil
 			a.finishPoll(remote.ErrLogChanged)
 			a.agenda.isDue = false
@@ -100,15 +103,17 @@ func (a *Authority) ApplyPoll(ctx context.Context, j *workers.Job, share snapsho
 		}
 
 		switch {
-		case !a.agenda.awaitsRows:
-		case !a.table.canPoll():
+		case !a.agenda.awaitsRows: // the log has not been read for this poll
+		case !a.table.canPoll(): // the comparison has been discarded since then
 			a.finishPoll(remote.ErrLogChanged)
-		case a.table.canSend(): // otherwise the next poll will be late enough
+		case a.table.canSend(): // otherwise the snapshot is too old, and a later poll sends
 			a.finishPoll(a.sendChanges(ctx, j))
 		}
 	})
 }
 
+// storePoll makes the new rows of a poll pending, and advances the cursor. If the polls have found too many doubtful
+// names, it discards the comparison and returns remote.ErrLogChanged, so that the round starts again with a new one.
 func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapshot.Share) error {
 	if share.RowCount > maxShortJobRows {
 		j.MoveTo(a.longWorkKind())
@@ -125,7 +130,8 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 	prevPass := a.store.Pass
 	poll := compare.Poll{Result: changes, IgnoresValidRows: a.table.comparisonErr != nil}
 	doubts, err := compare.StorePoll(ctx, a.store, poll, a.folder.RecordDropped)
-	if a.store.Pass != prevPass {
+	hasStoredRows := a.store.Pass != prevPass
+	if hasStoredRows {
 		a.agenda.isDue = true
 		a.agenda.needsReconcile = true
 		a.table.minIDToSend = max(a.table.minIDToSend, share.ID) // a running comparison may have older rows

@@ -31,7 +31,8 @@ func (a *Authority) sendChanges(ctx context.Context, j *workers.Job) error {
 	}
 
 	isFirstLoad := a.store.IsFirstLoad() && !a.shared.IsDryRun // a dry run shows what the person would confirm
-	if sourceHold != nil && (isFirstLoad || sourceHold.TakenOver) {
+	holdsEverything := sourceHold != nil && (isFirstLoad || sourceHold.TakenOver)
+	if holdsEverything {
 		a.hold = sourceHold
 		a.agenda.needsReconcile = true
 		return a.folder.RecordHold(sourceHold)
@@ -98,7 +99,8 @@ func (a *Authority) reconcileAndRefresh(ctx context.Context, sourceHold *limit.H
 	return err
 }
 
-// explainRefusal returns err, unless a batch was refused for lack of approval only because it was outdated.
+// explainRefusal returns err, unless a batch may have been refused for lack of approval only because it was outdated.
+// To find out, it reads the log. If that or the authority's details have changed, it returns remote.ErrLogChanged.
 func (a *Authority) explainRefusal(ctx context.Context, err error) error {
 	if !errors.Is(err, remote.ErrApprovalRequired) {
 		return err

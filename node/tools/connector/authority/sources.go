@@ -48,7 +48,8 @@ func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err erro
 	}
 
 	// Other connectors must not vouch for this table while it is loaded or held.
-	if isAboutToSend && !a.shared.IsDryRun && clusterInstance < a.store.Instance {
+	isUnannounced := clusterInstance < a.store.Instance
+	if isAboutToSend && !a.shared.IsDryRun && isUnannounced {
 		if profile, err = a.announceSource(ctx, a.shared.SourceName, a.store.Instance); err != nil {
 			return nil, err
 		}
@@ -69,7 +70,8 @@ func (a *Authority) claimSource() error {
 	s.Source = a.shared.SourceName
 	s.Location = a.shared.Location
 
-	// The time is also above the instances that a restored cluster has forgotten.
+	// The new instance must be above all earlier ones. Those that a restored cluster has forgotten are unknown, but
+	// they are below the present time.
 	s.Instance = max(uint64(time.Now().UnixMicro()), s.Highest+1, s.Instance+1)
 
 	// The instance is stored before it is announced. Otherwise, after a crash, the connector would

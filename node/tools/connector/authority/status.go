@@ -165,7 +165,7 @@ func (a *Authority) tableFailure() error {
 		return errStaleRows
 	}
 
-	return nil // the table is current, and the heartbeat is overdue
+	return nil // polls keep the rows current; Status.Failure reports the overdue heartbeat
 }
 
 // heartbeatExpiry returns when the last heartbeat becomes overdue, or zero if no heartbeat is expected.

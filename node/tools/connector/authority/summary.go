@@ -85,7 +85,8 @@ func (a *Authority) summarizeRefusedLoad(census parse.Census) {
 	}
 }
 
-// queueSummary completes a summary, and leaves it for SendSummary if it has news or is due.
+// queueSummary completes a summary, and leaves it for SendSummary if it has news or is due. It always updates the
+// authority's Gaps.
 func (a *Authority) queueSummary(summary api.SourceSummary) {
 	a.summary.gaps = findGaps(&summary, a.info.Anchors)
 	summary.LimitTypes()
@@ -93,10 +94,12 @@ func (a *Authority) queueSummary(summary api.SourceSummary) {
 	summary.Store, summary.Strays = a.shared.CountStrays()
 
 	// One authority is enough to tell the node about the strays.
-	haveStraysChanged := a.shared.queuedStrays.Swap(int64(summary.Strays)) != int64(summary.Strays)
+	prevStrays := a.shared.queuedStrays.Swap(int64(summary.Strays))
+	haveStraysChanged := prevStrays != int64(summary.Strays)
 	news := newsOf(&summary)
 	isDue := news != a.summary.queuedNews || time.Since(a.summary.queuedAt) >= summaryInterval
-	if a.shared.IsDryRun || (!isDue && !haveStraysChanged) {
+	isWorthSending := isDue || haveStraysChanged
+	if a.shared.IsDryRun || !isWorthSending {
 		return
 	}
 
@@ -116,7 +119,9 @@ func (a *Authority) countLicences() (api.SourceSummary, error) {
 			heldCount++
 		}
 
-		if problem >= rules.ProblemFinal && !v.LetsPass(r, now) { // the census has the flaws of the rows themselves
+		// The lower problems are flaws of the rows themselves, which the census has already, and missing rows.
+		isAboutLog := problem >= rules.ProblemFinal
+		if isAboutLog && !v.LetsPass(r, now) {
 			census.Block(r, problem, now)
 		}
 	}

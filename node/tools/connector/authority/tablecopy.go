@@ -92,7 +92,9 @@ func (t *tableCopy) advanceCursor(s *snapshot.Snapshot, latestChangeAt int64) {
 // nextReadSince returns the time from which the next incremental read must start. It takes the
 // latest time of change so far into account, in case the source's clock or time zone is far behind.
 func nextReadSince(asOf time.Time, latestChangeAt int64) time.Time {
-	return time.UnixMicro(min(asOf.Add(-readOverlap).UnixMicro(), latestChangeAt+time.Second.Microseconds()))
+	overlapStart := asOf.Add(-readOverlap).UnixMicro()
+	justAfterLatestChange := latestChangeAt + time.Second.Microseconds()
+	return time.UnixMicro(min(overlapStart, justAfterLatestChange))
 }
 
 // discardComparisons makes the authority wait for a comparison that has not started yet, because the earlier

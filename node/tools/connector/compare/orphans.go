@@ -40,7 +40,9 @@ func (f *orphanFinder) close() {
 	f.candidates.Close()
 }
 
-// visitRow must be called with each row of the table or the store, in the order of their keys.
+// visitRow must be called with each row of the table or the store, in the order of their keys. It adds to the
+// candidates the log's keys before r, and r itself if it is a stored orphan. Otherwise it adds the subjects of r
+// under the newer subject keys, so that their events are not taken for orphans.
 func (f *orphanFinder) visitRow(r *rules.Row) error {
 	if err := f.advanceLog(&r.Key); err != nil {
 		return err
@@ -83,7 +85,8 @@ func (f *orphanFinder) advanceLog(nextRowKey *rules.RowKey) error {
 			break
 		}
 
-		if key == prevKey || (nextRowKey != nil && key == *nextRowKey) {
+		hasRow := nextRowKey != nil && key == *nextRowKey
+		if hasRow || key == prevKey { // a key repeats for each of its events
 			continue
 		}
 
@@ -130,13 +133,17 @@ func (f *orphanFinder) finish(ctx context.Context, emit func(*rules.Row) error) 
 func (f *orphanFinder) judgeCandidate(group []rules.Row) (change *rules.Row, isValid bool) {
 	v := f.view
 	key := group[0].Key
+
+	// If the key is not an orphan, the result is removal, which deletes the stored orphan. Both are nil if the store
+	// has none.
 	var stored, removal *rules.Row
 	if i := slices.IndexFunc(group, func(r rules.Row) bool { return r.IsOrphan }); i >= 0 {
 		stored = &group[i]
 		removal = &rules.Row{Key: key, IsOrphan: true}
 	}
 
-	if slices.ContainsFunc(group, func(r rules.Row) bool { return !r.IsMissing }) {
+	hasRow := slices.ContainsFunc(group, func(r rules.Row) bool { return !r.IsMissing })
+	if hasRow {
 		return removal, false
 	}
 
@@ -146,12 +153,12 @@ func (f *orphanFinder) judgeCandidate(group []rules.Row) (change *rules.Row, isV
 	}
 
 	d := v.Decide(orphan, f.now)
-	isValid = d.Events != nil
+	isValid = d.Events != nil // the missing row needs an event only while the log keeps the key valid
 	isReported := stored != nil && v.LookupRow(state.TableProblems, key) != nil
 	switch {
 	case d.Problem == 0:
 		return removal, false
-	case isReported && !isValid:
+	case isReported && !isValid: // the log and the report are up to date
 		return nil, false
 	case stored != nil && !isReported && stored.Name == orphan.Name: // its event has not been sent yet
 		return orphan, isValid

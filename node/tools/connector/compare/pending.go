@@ -34,7 +34,9 @@ func StoreDifferences(ctx context.Context, store *state.Store, d *Differences, o
 			next.FirstSeenPass = w.pass // so that no earlier confirmation covers it
 		}
 
-		w.write(r, &next, stored, hasChanged || !state.IsSameRow(&next, stored.pending))
+		// The comparison has found that the row needs attention, so it is written unless the same row is pending.
+		needsAttention := hasChanged || !state.IsSameRow(&next, stored.pending)
+		w.write(r, &next, stored, needsAttention)
 	})
 }
 
@@ -81,7 +83,8 @@ func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFu
 
 // isLift reports whether r would let a licence pass again whose stored row is prev.
 func isLift(r, prev *rules.Row) bool {
-	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.HasBadChanged // every poll reads a future time
+	// A bad time of change may be in the future. Every poll would then read the row, and ask for a comparison.
+	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.HasBadChanged
 	return isSound && !prev.NamesValidLicence() && !prev.ImpliedByHigherVersion
 }
 
@@ -162,7 +165,8 @@ func storeRows(
 		return err
 	}
 
-	if store.Pass != w.pass { // no row was new
+	hasWritten := store.Pass == w.pass // see pendingWriter.write
+	if !hasWritten {
 		return nil
 	}
 
@@ -183,7 +187,8 @@ func (w *pendingWriter) inherit(r *rules.Row, stored storedVersions) (next rules
 	prev := stored.latest()
 	next, hasChanged = r.InheritFrom(prev, stored.reconciled, w.pass)
 	w.view.KeepUntilLoggedExpiry(&next, w.now)
-	if !r.IsOrphan && (prev == nil || prev.IsOrphan) {
+	isNewInTable := !r.IsOrphan && (prev == nil || prev.IsOrphan)
+	if isNewInTable {
 		w.view.InheritFromLog(&next)
 	}
 
@@ -192,10 +197,12 @@ func (w *pendingWriter) inherit(r *rules.Row, stored storedVersions) (next rules
 
 // hasUnknownHoldMark reports whether the log has a hold mark for an old row that this state directory does not hold.
 func (w *pendingWriter) hasUnknownHoldMark(r *rules.Row, stored storedVersions) bool {
-	return stored.pending == nil && r.FirstSeenPass != w.pass && w.view.Decide(r, w.now).Effect.NeedsConfirmation
+	isOldAndReconciled := stored.pending == nil && r.FirstSeenPass != w.pass
+	return isOldAndReconciled && w.view.Decide(r, w.now).Effect.NeedsConfirmation
 }
 
-// write stores what follows from the row r of a read. next is the result of inherit.
+// write makes next pending if it needs attention. r is the row as it was read, and next the result of inherit. An
+// orphan, and a missing row that was never accepted, are treated separately. Any write advances the store to w.pass.
 func (w *pendingWriter) write(r, next *rules.Row, stored storedVersions, needsAttention bool) {
 	if w.dropsHeldStatus(r, stored) {
 		w.dropped = append(w.dropped, stored.pending)
@@ -205,6 +212,7 @@ func (w *pendingWriter) write(r, next *rules.Row, stored storedVersions, needsAt
 	case r.IsOrphan:
 		w.writeOrphan(r)
 	case r.IsMissing && !w.wasAccepted(stored) && !w.view.WouldLeaveOrphan(next, w.now):
+		// The row came with a table that looked wrong and has left again, so it is forgotten.
 		w.batch.Delete(state.TablePending, r.Key)
 	case needsAttention:
 		w.batch.SetRow(state.TablePending, next)
@@ -215,7 +223,7 @@ func (w *pendingWriter) write(r, next *rules.Row, stored storedVersions, needsAt
 	w.store.Pass = w.pass
 }
 
-// writeOrphan stores a row that orphanFinder.finish has emitted.
+// writeOrphan stores a row that orphanFinder.finish has emitted. One that is not missing deletes the stored orphan.
 func (w *pendingWriter) writeOrphan(r *rules.Row) {
 	if r.IsMissing {
 		r.FirstSeenPass = w.pass
@@ -237,6 +245,7 @@ func (w *pendingWriter) wasAccepted(stored storedVersions) bool {
 		return false
 	}
 
+	// A row without an effect is held only if the table has not looked complete, or been confirmed, since it came.
 	return stored.pending.IsMissing || !w.store.Holds(stored.pending, rules.Effect{})
 }
 

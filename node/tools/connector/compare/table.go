@@ -5,7 +5,6 @@
 package compare
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -81,6 +80,7 @@ func (c *comparer) compareRows(ctx context.Context, read *parse.Result) error {
 			return err
 		}
 
+		// The census has counted each source row, but several rows about one licence must count once.
 		var counted *rules.Row
 		if len(group) > 1 {
 			counted = read.Census.Merge(group, c.now)
@@ -122,8 +122,10 @@ func (c *comparer) compareMissingRow(prev *rules.Row) error {
 	return c.compareRow(rules.Row{Key: prev.Key, IsMissing: true}, prev)
 }
 
-// compareRow adds r to the result if it needs attention. prev is the stored row with its key, or nil.
+// compareRow adds r to the result if it needs attention, or to the backlog if it only needs its listing. prev is the
+// stored row with its key, or nil.
 func (c *comparer) compareRow(r rules.Row, prev *rules.Row) error {
+	// next is never stored, so it needs no reconciled row and no pass. StoreDifferences inherits again.
 	next, hasChanged := r.InheritFrom(prev, nil, 0)
 	if err := c.orphans.visitRow(&next); err != nil {
 		return err
@@ -138,7 +140,7 @@ func (c *comparer) compareRow(r rules.Row, prev *rules.Row) error {
 	}
 
 	d := c.view.Decide(&next, c.now)
-	reportedProblem := cmp.Or(c.view.LookupRow(state.TableProblems, r.Key), &rules.Row{}).Flaw
+	reportedProblem := c.reportedProblem(r.Key)
 	switch {
 	case d.Problem != reportedProblem, next.IsObsolete(c.now):
 		return c.result.Rows.Add(&r)
@@ -150,6 +152,15 @@ func (c *comparer) compareRow(r rules.Row, prev *rules.Row) error {
 	}
 
 	return c.result.Rows.Add(&r)
+}
+
+// reportedProblem returns the problem that the report shows for a reconciled row, or 0.
+func (c *comparer) reportedProblem(key rules.RowKey) rules.Problem {
+	if line := c.view.LookupRow(state.TableProblems, key); line != nil {
+		return line.Flaw
+	}
+
+	return 0
 }
 
 // belongsInBacklog reports whether an unchanged row only lacks its listing, as after a restore of the cluster.

@@ -29,8 +29,10 @@ const maxDailyLimit = 10_000
 // a handful. The limit for flawed rows applies only to a first load. A customLimit other than 0
 // replaces all limits.
 func dailyLimits(rowCount, customLimit int) ChangeCounts {
-	limit := func(minLimit int) int {
-		return cmp.Or(customLimit, min(max(rowCount/100, 100), maxDailyLimit, max(rowCount/4, minLimit)))
+	usualLimit := min(max(rowCount/100, 100), maxDailyLimit)
+	limit := func(handful int) int {
+		smallTableLimit := max(rowCount/4, handful)
+		return cmp.Or(customLimit, min(usualLimit, smallTableLimit))
 	}
 
 	return ChangeCounts{Adverse: limit(20), Lifted: limit(20), Missing: limit(2), Flawed: limit(20)}
@@ -44,11 +46,13 @@ func spend(b *state.ChangeBudget, change, limits ChangeCounts, now trust.Time) b
 		return true
 	}
 
-	days := max(0, float64(int64(now)-b.At)/(24*3600))
+	const secondsPerDay = 24 * 3600
+	elapsedDays := max(0, float64(int64(now)-b.At)/secondsPerDay)
 	used := b.Used
 	for i, n := range change.fields() {
 		limit := float64(*limits.fields()[i])
-		used[i] = max(0, used[i]-days*limit) + float64(*n)
+		stillUsed := max(0, used[i]-elapsedDays*limit)
+		used[i] = stillUsed + float64(*n)
 		if *n > 0 && used[i] > limit {
 			return false
 		}

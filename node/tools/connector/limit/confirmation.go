@@ -30,7 +30,8 @@ func passOfCode(code string) uint64 {
 	return pass
 }
 
-// applyConfirmation clears the rows that a person has confirmed.
+// applyConfirmation clears the rows that a person has confirmed, and resets the daily budgets. It does nothing unless
+// ConfirmedCode is that of a mass change which has not been cleared yet. rowCount is the table's present size.
 //
 // A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes
 // all day would invalidate a digest before anybody had read the report. A row that changes gets a
@@ -42,7 +43,8 @@ func (c *Checker) applyConfirmation(rowCount int) error {
 		return nil
 	}
 
-	if pass > s.Checked { // otherwise the person has not seen the table's present size
+	// A pass after Checked is one in which the table looked incomplete, so the person has confirmed its size too.
+	if pass > s.Checked {
 		s.Rows = rowCount
 	}
 
@@ -53,19 +55,13 @@ func (c *Checker) applyConfirmation(rowCount int) error {
 
 // Orphans returns the Hold that a new state directory needs before it acts on orphans, or nil.
 // That hold delays no other row. Its code stays valid if the number of orphans falls, as it does
-// when an officer marks some files as unlisted.
+// when an officer marks some files as unlisted. Once no orphan is unconfirmed, it stores OrphansConfirmed.
 func (c *Checker) Orphans() (*Hold, error) {
 	if c.Store.OrphansConfirmed {
 		return nil, nil
 	}
 
-	countText, _, _ := strings.Cut(c.ConfirmedCode, "-")
-	confirmedCount, _ := strconv.Atoi(countText) // zero after an error
-	if c.ConfirmedCode != c.orphansCode(confirmedCount) {
-		confirmedCount = 0
-	}
-
-	if count := c.OrphanCount; count > confirmedCount {
+	if count := c.OrphanCount; count > c.confirmedOrphanCount() {
 		return &Hold{Code: c.orphansCode(count), Rows: c.Counts.Rows, WithoutRow: count}, nil
 	}
 
@@ -73,16 +69,28 @@ func (c *Checker) Orphans() (*Hold, error) {
 	return nil, c.Store.SaveRecord()
 }
 
+// confirmedOrphanCount returns the number of orphans that ConfirmedCode covers, or 0 if it is a different code.
+func (c *Checker) confirmedOrphanCount() int {
+	countText, _, _ := strings.Cut(c.ConfirmedCode, "-")
+	count, _ := strconv.Atoi(countText) // zero after an error
+	if c.ConfirmedCode != c.orphansCode(count) {
+		return 0
+	}
+
+	return count
+}
+
 func (c *Checker) orphansCode(count int) string {
 	return fmt.Sprint(count, "-", c.confirmationCode(fmt.Sprint("orphans ", count)))
 }
 
 // Source returns the Hold that a state directory needs before it uses a source's name, or nil. profile has the
-// authority's sources.
+// authority's sources. If a person has confirmed a replacement, it also sets the store's OrphansConfirmed.
 func (c *Checker) Source(name string, profile *api.AuthorityProfile) *Hold {
 	s := c.Store
 	isNewDirectory := s.Source == ""
-	hold := &Hold{Rows: c.Counts.Rows, TakenOver: !isNewDirectory && s.Highest > s.Instance}
+	hasNewerInstance := s.Highest > s.Instance // a different directory has claimed the name since this one
+	hold := &Hold{Rows: c.Counts.Rows, TakenOver: !isNewDirectory && hasNewerInstance}
 	hold.Replaces = hold.TakenOver || (isNewDirectory && profile.HasSource(name))
 	hold.AddsSource = isNewDirectory && !hold.Replaces && len(profile.Sources) > 0
 	if !hold.Replaces && !hold.AddsSource {

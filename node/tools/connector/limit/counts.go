@@ -54,6 +54,7 @@ func (c *sourceRowCount) add(r *rules.Row) {
 	}
 }
 
+// total returns the estimate. One source row may give both a licence and its file, so those two are not added.
 func (c *sourceRowCount) total() int { return max(c.licences, c.filesOfLicences) + c.otherFiles }
 
 // countHeldRows counts the pending rows of the passes after afterPass that may not be sent yet.
@@ -83,7 +84,8 @@ func countHeldRows(
 			counts.addFlaw(r, v.Reconciled(r.Key), &d)
 		}
 
-		if d.Effect.IsAdverse && !r.IsUnreadable() && r.FirstSeenPass > s.Adverse {
+		isNewToBudget := r.FirstSeenPass > s.Adverse // the last pass whose adverse statuses have been checked
+		if d.Effect.IsAdverse && !r.IsUnreadable() && isNewToBudget {
 			counts.newAdverse++
 		}
 	}
@@ -112,8 +114,21 @@ func (c *pendingCounts) addObsolete(r *rules.Row) {
 	}
 }
 
+// add counts a held row.
 func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 	prevCounts := c.ChangeCounts
+	c.addEffect(r, d)
+	c.addDefect(r, d)
+
+	isCounted := c.ChangeCounts != prevCounts
+	if isCounted || d.Problem == rules.ProblemFinal {
+		c.latestPass = max(c.latestPass, r.FirstSeenPass)
+	}
+}
+
+// addEffect counts what a held row would do to the status of its licence.
+func (c *pendingCounts) addEffect(r *rules.Row, d *rules.Decision) {
+	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
 	switch {
 	case d.Effect.IsAdverse && r.IsUnreadable():
 		c.unreadable++
@@ -133,7 +148,10 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 			c.hasUndatedReinstatement = true
 		}
 	}
+}
 
+// addDefect counts a held row that is missing or flawed, and notes the signs of a restored table.
+func (c *pendingCounts) addDefect(r *rules.Row, d *rules.Decision) {
 	switch {
 	case r.ImpliedByHigherVersion: // its higher version counts
 	case r.IsMissing && d.StopsLicence:
@@ -144,17 +162,12 @@ func (c *pendingCounts) add(r *rules.Row, d *rules.Decision) {
 		c.Flawed++
 	}
 
-	c.wasHeldBefore = c.wasHeldBefore || d.Effect.NeedsConfirmation
 	switch d.Problem {
 	case rules.ProblemMissing:
 		c.hasMissingRow = true
 		c.hasLostLicence = c.hasLostLicence || !r.MayBeMisnamed() // a repair also removes such rows
 	case rules.ProblemFinal:
 		c.hasLostEnd = c.hasLostEnd || r.FollowsAdverse
-	}
-
-	if c.ChangeCounts != prevCounts || d.Problem == rules.ProblemFinal {
-		c.latestPass = max(c.latestPass, r.FirstSeenPass)
 	}
 }
 
@@ -170,7 +183,9 @@ func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 		c.garbled.add(r)
 	}
 
-	if hasLostExpiry && (r.HasBadExpires || !d.StopsLicence) { // the row still says valid
+	// Such a row still says valid, even if an unreadable date makes it stop its licence.
+	hasLostOnlyExpiry := hasLostExpiry && (r.HasBadExpires || !d.StopsLicence)
+	if hasLostOnlyExpiry {
 		c.withoutExpiry.add(r)
 	} else if d.StopsLicence {
 		c.unreadableInForce.add(r)
@@ -182,7 +197,7 @@ func suggestsWrongQuery(r *rules.Row) bool {
 	switch r.Flaw {
 	case 0, rules.ProblemBadFile, rules.ProblemFileExpiry:
 		return false
-	case rules.ProblemLowerVersions: // with the prefix, the authority says that the row is right
+	case rules.ProblemLowerVersions: // with identifier.VerbatimPrefix, the authority says that the row is right
 		return !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)
 	default:
 		return true
@@ -198,6 +213,7 @@ func (c *pendingCounts) isPlausibleFirstLoad(rowCount int, limits ChangeCounts) 
 	return !isMostlyAdverse(statedAdverse, rowCount, limits) && !hasOnlyFlaws && !exceedsLimits
 }
 
+// isMostlyAdverse reports whether the adverse rows are more than half of all rows, and also exceed the daily limit.
 func isMostlyAdverse(adverseCount, rowCount int, limits ChangeCounts) bool {
 	return adverseCount > max(rowCount/2, limits.Adverse)
 }
@@ -229,13 +245,17 @@ func (c *pendingCounts) isMostlyGarbled(rowCount, validCount int) bool {
 // vanishedCount returns the number of missing licences in force that no new row makes up for, as when a
 // renewal replaces a file. shrinkage is the number of rows by which the table has shrunk.
 func (c *pendingCounts) vanishedCount(shrinkage int) int {
-	return min(c.Missing, max(shrinkage-c.archived.total()+c.misnamed, 0))
+	// Archived rows explain a part of the shrinkage. New rows with a doubtful name hide a part of it, because they
+	// may be the missing rows themselves.
+	unexplainedLoss := max(shrinkage-c.archived.total()+c.misnamed, 0)
+	return min(c.Missing, unexplainedLoss)
 }
 
 // looksRestored reports whether reinstatements without a time may come from a backup. vanished is the
 // result of vanishedCount.
 func (c *pendingCounts) looksRestored(vanished int) bool {
-	if c.hasUndatedReinstatement && c.hasMissingRow { // real licences have odd identifiers too
+	// Here a missing row counts even if its name is doubtful, because real licences have odd identifiers too.
+	if c.hasUndatedReinstatement && c.hasMissingRow {
 		return true
 	}
 

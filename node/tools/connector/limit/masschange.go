@@ -57,16 +57,19 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 		s.Rows = rowCount
 	}
 
+	// Count the rows that are still held, old and new, unless there can be none.
 	var held pendingCounts
 	hasEarlierHold := prevRecord.Checked > s.Cleared || newRows.wasHeldBefore
-	exceedsBudget := max(s.Held, s.HeldLifts, s.HeldFlaws) > s.Cleared
+	lastPassOverBudget := max(s.Held, s.HeldLifts, s.HeldFlaws)
+	exceedsBudget := lastPassOverBudget > s.Cleared
 	if !looksComplete || hasEarlierHold || exceedsBudget {
 		if held, err = countHeldRows(ctx, s, v, s.Cleared, now); err != nil {
 			return nil, err
 		}
 	}
 
-	isClear := looksComplete && held.Adverse+held.unreadable+held.Lifted == 0
+	heldChangeCount := held.Adverse + held.unreadable + held.Lifted
+	isClear := looksComplete && heldChangeCount == 0
 	if isClear {
 		s.Cleared = s.Pass
 	}
@@ -83,6 +86,8 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 	}
 
 	if !looksComplete {
+		// Even if no row counts, the code must cover the pass that emptied the table, and a pass after Checked.
+		// Otherwise its confirmation would not accept the table's present size; see applyConfirmation.
 		held.latestPass = max(held.latestPass, s.Emptied, s.Checked+1)
 		held.Flawed = max(held.Flawed, newRows.Flawed) // an adverse row counts as flawed even if it is sent
 	}
@@ -115,12 +120,13 @@ func (c *Checker) namedRowCount() int {
 func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Time) (looksComplete bool, _ error) {
 	s := c.Store
 	limits := c.Table.AuthorityLimits(cmp.Or(s.Rows, rowCount))
-	isEmpty := s.Emptied > s.Checked
+	isEmpty := s.Emptied > s.Checked // the table was emptied in a pass that has not been accepted
 	if s.IsFirstLoad() {
 		if counts.wasHeldBefore { // the lost hold may also include suspended licences, which have no mark
 			s.Held = s.Pass
 		}
 
+		// A mostly adverse load passes if it is within the daily limit, but not if the whole store looks that way.
 		if c.Signs.IsMostlyAdverse {
 			limits.Adverse = 0
 		}
@@ -139,7 +145,8 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 
 	hasRoomForMarks := c.reserveNewMarks(&counts, limits)
 	vanished := counts.vanishedCount(s.Rows - rowCount)
-	if !hasRoomForMarks || (vanished > 0 && c.Signs.LooksTruncated) {
+	isPartOfTruncation := vanished > 0 && c.Signs.LooksTruncated
+	if !hasRoomForMarks || isPartOfTruncation {
 		return false, nil
 	}
 
@@ -148,7 +155,8 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 		return false, nil
 	}
 
-	// Bad rows cause nothing that a repair cannot undo, so they leave the table's budget to the others.
+	// Unreadable rows are charged as adverse changes, but only to the authority's budget and not to the table's,
+	// because they cause nothing that a repair cannot undo.
 	areFlawsWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Adverse: counts.unreadable}, limits, now)
 	if !areFlawsWithinLimit {
 		s.HeldFlaws = s.Pass
@@ -192,12 +200,14 @@ func (c *Checker) spendWithTable(change, limits ChangeCounts, now trust.Time) (f
 		return true, nil
 	}
 
-	authorityBudget := c.Store.ChangeBudget
-	if fits = spend(&authorityBudget, change, limits, now); !fits {
+	authorityBudget := c.Store.ChangeBudget // a copy, which is dropped if the table has no room
+	fits = spend(&authorityBudget, change, limits, now)
+	if !fits {
 		return false, nil
 	}
 
-	if fits, err = c.Table.spend(change, now); !fits || err != nil {
+	fits, err = c.Table.spend(change, now)
+	if !fits || err != nil {
 		return false, err
 	}
 
@@ -213,7 +223,8 @@ func (c *Checker) reserveNewMarks(counts *pendingCounts, limits ChangeCounts) (h
 	}
 
 	newMarks := 0
-	if c.Store.Held > c.Store.Checked {
+	areNewAdverseRowsHeld := c.Store.Held > c.Store.Checked // see chargeAdverse
+	if areNewAdverseRowsHeld {
 		newMarks += counts.Adverse
 	}
 

@@ -69,7 +69,8 @@ func (t *StoreTable) AuthorityLimits(rowCount int) ChangeCounts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	share := int(float64(t.customLimit) * float64(rowCount) / float64(max(t.rowCount, rowCount, 1)))
+	tableRows := max(t.rowCount, rowCount, 1) // so that the share is at most the whole, even before Inspect
+	share := int(float64(t.customLimit) * float64(rowCount) / float64(tableRows))
 	limits := dailyLimits(rowCount, 0)
 	return ChangeCounts{
 		Adverse: max(limits.Adverse, share),
@@ -112,7 +113,9 @@ func (t *StoreTable) reserveMarks(s *state.Store, count int) (hasRoom bool) {
 	defer t.mu.Unlock()
 
 	total := t.markCount - s.Marks + count
-	if count > s.Marks && total > max(maxHoldMarks, dailyLimits(t.rowCount, t.customLimit).Adverse) {
+	maxTotal := max(maxHoldMarks, dailyLimits(t.rowCount, t.customLimit).Adverse)
+	needsMore := count > s.Marks
+	if needsMore && total > maxTotal {
 		return false
 	}
 
@@ -155,7 +158,8 @@ func (t *StoreTable) Inspect(shares []ShareSize) Signs {
 		loss := max(share.Accepted-share.Read, 0)
 		lostRows += min(loss, t.AuthorityLimits(share.Accepted).Missing)
 
-		if share.Accepted == 0 {
+		isFirstLoad := share.Accepted == 0
+		if isFirstLoad {
 			newRows += share.Read
 			newAdverseRows += share.Adverse
 		}

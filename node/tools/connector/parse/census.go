@@ -99,7 +99,7 @@ func (c Census) Merge(group []rules.Row, now trust.Time) (counted *rules.Row) {
 		case !isCountedByType(&r, now):
 		case counted == nil:
 			counted = &r
-		default:
+		default: // the first has counted the licence already
 			c.remove(&r)
 		}
 	}
@@ -121,6 +121,7 @@ func (c Census) Block(r *rules.Row, problem rules.Problem, now trust.Time) {
 
 // isCountedByType reports whether r is the main row of a source row in force that has no flaw against it.
 func isCountedByType(r *rules.Row, now trust.Time) bool {
+	// The main row is that of the licence. If the source row has no name for it but a key, it is that of the file.
 	isBareFile := r.AffirmsFile && (r.UsesLicenceKey || r.LicenceSubjects == nil)
 	isLicence := r.Key.Kind() == statuslog.KindCredential && !isDerived(r) && !isProbablyMistyped(r)
 	isSound := r.NamesValidLicence() && !r.HasBadExpires && !r.IsMissing
@@ -139,6 +140,7 @@ func (c Census) remove(r *rules.Row) (wasCounted bool) {
 	return true
 }
 
+// add counts one source row, by its problem if it has one, and otherwise by its type.
 func (c Census) add(entry *censusEntry) {
 	if entry.problem != 0 {
 		c.problems[entry.problem]++
@@ -179,6 +181,9 @@ func (p *parser) addToEntry(entry *censusEntry, r *rules.Row) {
 
 // blockingFlaw returns the flaw of r if that keeps its licence from passing, and otherwise 0.
 func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
+	// Flaws are ordered by severity. From this one on, a flaw keeps a file from being affirmed for the first time.
+	preventsAffirmation := r.Flaw >= rules.ProblemBadTime
+
 	switch {
 	case r.Flaw.LeavesStatusUnknown():
 		return r.Flaw
@@ -186,7 +191,7 @@ func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
 		return rules.ProblemBadTime
 	case isProbablyMistyped(r):
 		return rules.ProblemOddIdentifier
-	case r.AffirmsFile && r.Flaw >= rules.ProblemBadTime && !p.isAffirmed(r): // only a first affirmation waits
+	case r.AffirmsFile && preventsAffirmation && !p.isAffirmed(r):
 		return r.Flaw
 	}
 
@@ -196,7 +201,7 @@ func (p *parser) blockingFlaw(r *rules.Row) rules.Problem {
 func (p *parser) isAffirmed(r *rules.Row) bool { return p.logView != nil && p.logView.IsAffirmed(r) }
 
 // isProbablyMistyped reports whether r has an irregular identifier that the authority has not confirmed with
-// the prefix. The holder's licence is then likely to have a different one, which is not listed.
+// identifier.VerbatimPrefix. The holder's licence is then likely to have a different one, which is not listed.
 func isProbablyMistyped(r *rules.Row) bool {
 	isIrregular := r.Flaw == rules.ProblemOddIdentifier || r.Flaw == rules.ProblemLowerVersions
 	return isIrregular && !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)

@@ -49,7 +49,7 @@ func (p *parser) expandRow(sourceRow *source.Row, file *sealedFile, visit func(r
 		ranges = unionDigests(file.seenRanges, ranges) // a file that was replaced is still in somebody's hands
 	}
 
-	if len(ranges) == 0 {
+	if len(ranges) == 0 { // no event can result, but the report needs a row
 		return emitFileRow(func(sourceRow *source.Row, r *rules.Row) (err error) {
 			r.Name = file.name
 			r.Flaw = file.flaw
@@ -89,7 +89,8 @@ func (p *parser) awaitsEnrolment(file *sealedFile) (bool, error) {
 }
 
 // expandIdentifiedFile is expandRow for a file that contains the identifier id. Verifiers look the
-// file up by that identifier, whatever the row calls the licence.
+// file up by that identifier, whatever the row calls the licence. So the source row is expanded as if it had no
+// file: under its own name if it has one, and under id if that is different.
 func (p *parser) expandIdentifiedFile(sourceRow *source.Row, id string, visit func(rules.Row) error) error {
 	visit, err := p.withStops(sourceRow, visit)
 	if err != nil {
@@ -117,7 +118,8 @@ func (p *parser) expandIdentifiedFile(sourceRow *source.Row, id string, visit fu
 }
 
 // emitLicenceRows calls visit with the rows about the licence of sourceRow, as opposed to its file.
-// It returns the licence's row, which is zero if sourceRow names only a file.
+// It returns the row to which the file is linked: the licence's, or else its key's. That is zero if sourceRow names
+// only a file.
 func (p *parser) emitLicenceRows(
 	sourceRow *source.Row,
 	hasFile bool,
@@ -150,8 +152,8 @@ func (p *parser) emitLicenceRows(
 		return rules.Row{}, err
 	}
 
-	licenceRow.HasLinkedFile = hasFile && fields[source.ColumnIdentifier] != "" &&
-		licenceRow.Key.Kind() == statuslog.KindCredential
+	hasUsableIdentifier := fields[source.ColumnIdentifier] != "" && licenceRow.Key.Kind() == statuslog.KindCredential
+	licenceRow.HasLinkedFile = hasFile && hasUsableIdentifier
 	if err := p.emitWithImpliedRows(&licenceRow, visit); err != nil {
 		return rules.Row{}, err
 	}
@@ -174,8 +176,9 @@ func (p *parser) fillRangeRow(file *sealedFile, digest trust.Digest, licenceRow,
 	r.RangeDigest = digest
 	r.Subjects = p.rangeSubjects(digest)
 	r.Name = file.name
-	r.Key = rules.NewRowKey(statuslog.KindFile, r.Subjects[len(p.subjectKeys)-1])
-	r.AffirmsFile = file.Whole && digest == file.Ranges[len(file.Ranges)-1]
+	oldestSubject := r.Subjects[len(p.subjectKeys)-1]
+	r.Key = rules.NewRowKey(statuslog.KindFile, oldestSubject)
+	r.AffirmsFile = file.Whole && digest == file.Ranges[len(file.Ranges)-1] // only the last range covers the file
 	if file.isMissingOrAltered {
 		r.Flaw = rules.ProblemBadFile
 	} else if r.LicenceSubjects == nil { // the next copy of the file would escape an officer's revocation

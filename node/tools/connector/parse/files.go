@@ -41,7 +41,8 @@ type sealedFile struct {
 // expiresBefore reports whether r affirms the file beyond the expiry date that the file itself
 // states. Verdicts then use the file's date, so a renewal in the table has no effect.
 func (f *sealedFile) expiresBefore(r *rules.Row) bool {
-	return r.AffirmsFile && r.Status == statuslog.StatusValid && !f.Expires.IsZero() && r.StatedExpiry() > f.Expires
+	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
+	return isValidFile && !f.Expires.IsZero() && r.StatedExpiry() > f.Expires
 }
 
 func namesFile(sourceRow *source.Row) bool {
@@ -49,7 +50,7 @@ func namesFile(sourceRow *source.Row) bool {
 }
 
 // readSealedFile reads the sealed file of a row. A digest takes precedence over a path, because it
-// cannot change. Calls may run concurrently.
+// cannot change. A file that cannot be used is not an error, and has a flaw instead. Calls may run concurrently.
 func (p *parser) readSealedFile(sourceRow *source.Row) (f sealedFile, err error) {
 	fields := &sourceRow.Fields
 	f.name = cmp.Or(
@@ -96,9 +97,10 @@ func (p *parser) readFileCached(path string, f *sealedFile) error {
 }
 
 // refreshRecord reads the file at path into record, unless the record is current, and reports whether it has
-// done so. An unreadable file keeps its record. The trouble with a file goes to f, because it is a flaw of the row.
+// done so. An unreadable file keeps its record. Trouble with the file is a flaw of the row and not an error, so it
+// goes to f.isMissingOrAltered and f.unlistedSigner.
 func (p *parser) refreshRecord(path string, record *state.FileRecord, f *sealedFile) (hasChanged bool) {
-	f.isMissingOrAltered = true
+	f.isMissingOrAltered = true // until the file is found intact
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > pdf.MaxFileSize {
 		return false
@@ -119,12 +121,13 @@ func (p *parser) refreshRecord(path string, record *state.FileRecord, f *sealedF
 		}
 
 		return false
-	case currentFile.Whole, currentIdentifier != "":
+	case currentFile.Whole, currentIdentifier != "": // the file is intact
 		record.Stamp = sizeAndModTime
 		record.LastRead = currentFile
 		f.isMissingOrAltered = false
 	case !slices.Contains(record.LastRead.Ranges, currentFile.Ranges[len(currentFile.Ranges)-1]):
-		// This is a different file, not what remains of the previous one.
+		// The file is altered, and its last signed range is not among those of the previous one. So it is a
+		// different file, not what remains of that one.
 		record.Stamp = ""
 		record.LastRead = currentFile
 	}
@@ -141,7 +144,8 @@ type unlistedSignerError struct {
 	signer *certs.Certificate
 }
 
-// readRangesOrIdentifier returns the ranges of a sealed file of the authority, or else its identifier.
+// readRangesOrIdentifier returns the identifier in a sealed file of the authority, or its ranges if it has none. The
+// error may be an unlistedSignerError.
 func (p *parser) readRangesOrIdentifier(content string) (_ signedranges.File, id string, _ error) {
 	var unlistedSigner *certs.Certificate
 	noteSigner := func(certificates []*certs.Certificate) { unlistedSigner = certificates[0] }

@@ -62,9 +62,10 @@ func (p *parser) parseLicenceKey(sourceRow *source.Row) (rules.Row, error) {
 	return r, err
 }
 
-// withStops wraps visit for a source row whose file contains an identifier. If the row's key stops that
+// withStops wraps visit for a source row whose file contains an identifier. Such a licence has two names, its key and
+// that identifier, and an officer's action against one stops the other; see rules.View.Stops. If the key stops the
 // identifier, the licence's row is marked as stopped. If the identifier stops the key, a stopped row for the key
-// is added. See rules.View.Stops.
+// is added.
 //
 // The key of a row that has ended without a penalty may have passed to a new licence, so that row stops nothing.
 func (p *parser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (func(rules.Row) error, error) {
@@ -73,8 +74,13 @@ func (p *parser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (
 	}
 
 	keyRow, err := p.parseLicenceKey(sourceRow)
-	if err != nil || (keyRow.Status.IsFinal() && !statement.CastsDoubt(keyRow.Status)) {
+	if err != nil {
 		return visit, err
+	}
+
+	hasEndedWithoutPenalty := keyRow.Status.IsFinal() && !statement.CastsDoubt(keyRow.Status)
+	if hasEndedWithoutPenalty {
+		return visit, nil
 	}
 
 	isStoppedByKey := !keyRow.Status.IsFinal() && p.logView.Stops(&keyRow)

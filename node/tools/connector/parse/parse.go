@@ -73,7 +73,8 @@ func Share(ctx context.Context, cfg Config, share snapshot.Share) (*Result, erro
 	}
 	prefetcher := filePrefetcher{parser: p, emit: c.add, maxQueued: 4 * runtime.GOMAXPROCS(0)}
 	err := share.Visit(ctx, prefetcher.add)
-	err = errors.Join(prefetcher.drain(0, err), logView.Close())
+	err = prefetcher.finish(err)
+	err = errors.Join(err, logView.Close())
 
 	hasOnlyPrintedNumbers := share.RowCount > 0 && !c.hasUsableName
 	if err == nil && hasOnlyPrintedNumbers && share.IsWholeTable() { // a poll has too few rows to tell
@@ -112,10 +113,13 @@ type collector struct {
 	reportedRows int
 }
 
-// add parses a source row. file is nil if the row names none.
+// rowsPerReport is the number of rows without a file between two reports of progress.
+const rowsPerReport = 1024
+
+// add parses a source row, adds the resulting rows to the result, and counts it. file is nil if the row names none.
 func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
 	counts := &c.result.Counts
-	if counts.Rows%1024 == 0 || file != nil { // parsing a large share takes minutes
+	if counts.Rows%rowsPerReport == 0 || file != nil { // a large share takes minutes, so the time must be renewed too
 		c.parser.now = time.Now()
 		c.reportProgress()
 	}
@@ -141,22 +145,29 @@ func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
 			counts.EmptyNames++
 		}
 
-		c.result.LatestChangeAt = max(c.result.LatestChangeAt, min(r.StatusChangedAt, c.parser.now.UnixMicro()))
+		changedAt := min(r.StatusChangedAt, c.parser.now.UnixMicro()) // the source's clock may be ahead
+		c.result.LatestChangeAt = max(c.result.LatestChangeAt, changedAt)
 		return c.result.Rows.Add(&r)
 	})
 
+	c.countStatus(sourceRow, &entry)
+	return err
+}
+
+// countStatus records the status word of a source row if it is not mapped, and adds the row to the census if its
+// licence may be in force.
+func (c *collector) countStatus(sourceRow *source.Row, entry *censusEntry) {
+	// A row without a name may be a total or a signature below the table, for which --map would not help.
 	status, isKnownStatus := c.parser.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
-	if !isKnownStatus && entry.hasName { // a total or a signature below the table has none, and --map would not help
+	if !isKnownStatus && entry.hasName {
 		c.result.unmappedWords.Add(sourceRow)
 	}
 
 	// A licence whose status is unreadable is turned away too, unless it has expired.
 	mayBeValid := status == statuslog.StatusValid || (entry.hasName && entry.problem == rules.ProblemUnknownStatus)
 	if mayBeValid && !entry.hasExpired {
-		c.result.Census.add(&entry)
+		c.result.Census.add(entry)
 	}
-
-	return err
 }
 
 func (c *collector) reportProgress() {

@@ -25,6 +25,8 @@ type prefetchJob struct {
 	err       error
 }
 
+// add starts reading the file of a row, if it names one, and queues the row. It passes on the oldest rows if the
+// queue is full, so its error may concern an earlier row.
 func (p *filePrefetcher) add(sourceRow *source.Row) error {
 	hasFile := namesFile(sourceRow)
 	if !hasFile && len(p.queue) == 0 {
@@ -41,7 +43,8 @@ func (p *filePrefetcher) add(sourceRow *source.Row) error {
 		}
 	}
 
-	if hasFile && sourceRow.Fields[source.ColumnDigest] == "" {
+	readsFromDisk := hasFile && sourceRow.Fields[source.ColumnDigest] == ""
+	if readsFromDisk {
 		go readFile()
 	} else { // a goroutine would cost more
 		readFile()
@@ -51,8 +54,11 @@ func (p *filePrefetcher) add(sourceRow *source.Row) error {
 	return p.drain(p.maxQueued, nil)
 }
 
-// drain waits for the oldest rows until at most maxRemaining are left. It passes them on unless
-// there has been an error, which it returns.
+// finish waits for all queued rows. It passes them on unless there is an earlierErr, and returns the first error.
+func (p *filePrefetcher) finish(earlierErr error) error { return p.drain(0, earlierErr) }
+
+// drain waits for the oldest rows until at most maxRemaining are left. It passes them on until there is an error,
+// and returns that error. err is an earlier error, or nil.
 func (p *filePrefetcher) drain(maxRemaining int, err error) error {
 	for ; len(p.queue) > maxRemaining; p.queue = slices.Delete(p.queue, 0, 1) {
 		job := p.queue[0]
@@ -61,11 +67,10 @@ func (p *filePrefetcher) drain(maxRemaining int, err error) error {
 			continue // the remaining reads must still finish
 		}
 
-		if err = job.err; err != nil {
-			continue
+		err = job.err
+		if err == nil {
+			err = p.emit(&job.sourceRow, job.file)
 		}
-
-		err = p.emit(&job.sourceRow, job.file)
 	}
 
 	return err

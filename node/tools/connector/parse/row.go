@@ -80,15 +80,16 @@ func (p *parser) parse(
 		r.Reason = ""
 	}
 
-	if r.IsUnnamed() { // the report shows the status
-		r.Status = status
-		r.SpellingChecksum = 1
+	if r.IsUnnamed() {
+		r.Status = status      // the report shows it
+		r.SpellingChecksum = 1 // for such rows it is a count, which rules.MergeRows adds up
 	}
 
 	return r, nil
 }
 
-// parseStatus returns the status of a source row, and reports whether it is known.
+// parseStatus returns the status of a source row, and reports whether it is known. It never returns
+// statuslog.StatusExpired. A row that says so counts as valid if its expiry date has passed, and otherwise as unknown.
 func (p *parser) parseStatus(sourceRow *source.Row) (_ statuslog.Status, isKnown bool) {
 	status, isKnown := p.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
 	switch {
@@ -115,7 +116,7 @@ func (p *parser) wouldNodeAccept(r rules.Row) bool {
 }
 
 // setKeyAndName sets the key and the name of r. The identifier takes precedence, because it reaches
-// every form of a licence.
+// every form of a licence. A row without a usable name is marked as unnamed, which is not an error.
 func (p *parser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
 	fields := &sourceRow.Fields
 	var subject trust.Subject
@@ -178,6 +179,10 @@ func isPrintedNumber(text string) bool {
 
 // resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows
 // "Several keys" in docs/formats/writers.md.
+//
+// The identifier is r.Name, which it normalises. It also sets r.Version, any flaw of the identifier, and r.Subjects
+// if there are several keys. The result is zero if the identifier is that of a different authority in the trust
+// list, or cannot name a credential.
 func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 	licence, name, isParsed := statustable.ParseIdentifier(r.Name)
 	r.Name = name

@@ -49,12 +49,19 @@ func (p *parser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 		r.Flaw = max(r.Flaw, rules.ProblemFuture)
 	}
 
+	p.parseChangeTimes(sourceRow, r, effectiveAt, maxTime)
+}
+
+// parseChangeTimes sets the times at which the status and the expiry date of r have changed. If the source has no
+// column for them, effectiveAt stands in for the first; a time that stays zero is left to rules.Row.SetReadTime.
+// A time after maxTime is in the future, and is not used.
+func (p *parser) parseChangeTimes(sourceRow *source.Row, r *rules.Row, effectiveAt, maxTime time.Time) {
 	switch changedAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnChangedAt]), p.zone); {
 	case err != nil, changedAt.After(maxTime):
 		r.HasBadChanged = true
 		r.StatusChangedAt = rules.UnknownChangeTime
 		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
-	case sourceRow.HasChangedColumn:
+	case sourceRow.HasChangedColumn: // an empty cell gives a time before 1970, and so counts as unknown
 		r.StatusChangedAt = max(changedAt.UnixMicro(), rules.UnknownChangeTime)
 	case !effectiveAt.IsZero() && !effectiveAt.After(maxTime):
 		r.StatusChangedAt = effectiveAt.UnixMicro()

@@ -16,8 +16,9 @@ import (
 // emitWithImpliedRows calls visit with r, which is the row about a licence, and with the rows that
 // r implies. It sets r.VersionSubjects.
 func (p *parser) emitWithImpliedRows(r *rules.Row, visit func(rules.Row) error) error {
-	// A doubt must not cause a final status.
-	if r.Version <= 1 || r.Key.Kind() != statuslog.KindCredential || r.Flaw.LeavesStatusUnknown() {
+	// Superseding is final, so a row whose own status is unknown implies nothing.
+	hasLowerVersions := r.Version > 1 && r.Key.Kind() == statuslog.KindCredential
+	if !hasLowerVersions || r.Flaw.LeavesStatusUnknown() {
 		return visit(*r)
 	}
 
@@ -45,15 +46,7 @@ func (p *parser) emitWithImpliedRows(r *rules.Row, visit func(rules.Row) error) 
 	}
 
 	if r.Status == statuslog.StatusValid && impliedRows != nil {
-		nearestRows := impliedRows[:min(len(impliedRows), statement.MaxLookBackVersions)]
-		r.VersionSubjects = slices.Clone(r.AllSubjects())
-		for i := range nearestRows {
-			r.VersionSubjects = append(r.VersionSubjects, nearestRows[i].AllSubjects()...)
-		}
-
-		for i := range nearestRows {
-			nearestRows[i].VersionSubjects = r.VersionSubjects
-		}
+		setVersionSubjects(r, impliedRows)
 	}
 
 	for _, lowerRow := range impliedRows {
@@ -63,4 +56,18 @@ func (p *parser) emitWithImpliedRows(r *rules.Row, visit func(rules.Row) error) 
 	}
 
 	return visit(*r)
+}
+
+// setVersionSubjects gives r and its nearest lower versions, as far back as readers look, the subjects of them all.
+// lowerRows starts with the highest version.
+func setVersionSubjects(r *rules.Row, lowerRows []rules.Row) {
+	nearestRows := lowerRows[:min(len(lowerRows), statement.MaxLookBackVersions)]
+	r.VersionSubjects = slices.Clone(r.AllSubjects())
+	for i := range nearestRows {
+		r.VersionSubjects = append(r.VersionSubjects, nearestRows[i].AllSubjects()...)
+	}
+
+	for i := range nearestRows {
+		nearestRows[i].VersionSubjects = r.VersionSubjects
+	}
 }

@@ -36,10 +36,12 @@ type Node struct {
 // retryTimeout is how long one request is retried while the node responds with 429 or 503.
 const retryTimeout = 5 * time.Minute
 
-// callWithRetry retries a request while the node is busy or not ready. Every request of the
-// connector is safe to retry.
+// callWithRetry retries a request while the node is busy or not ready, until retryTimeout has passed or ctx is done.
+// It returns the last attempt's result, with an error that is transient unless the node has refused the request.
+// Every request of the connector is safe to retry.
 func callWithRetry[T any](ctx context.Context, n *Node, send func() (T, error)) (T, error) {
-	for start, isFirstAttempt := time.Now(), true; ; isFirstAttempt = false {
+	start := time.Now()
+	for isFirstAttempt := true; ; isFirstAttempt = false {
 		response, err := send()
 		if !isNodeBusy(err) || time.Since(start) > retryTimeout {
 			return response, markIfNodeFailed(err)
@@ -49,7 +51,9 @@ func callWithRetry[T any](ctx context.Context, n *Node, send func() (T, error)) 
 			n.Log.Info("waiting for the node", "error", err)
 		}
 
-		if delay.Sleep(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
+		pause := time.Second/2 + rand.N(time.Second/2)
+		sleepErr := delay.Sleep(ctx, pause)
+		if sleepErr != nil {
 			return response, markIfNodeFailed(err)
 		}
 	}

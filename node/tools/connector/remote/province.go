@@ -28,7 +28,8 @@ type Province struct {
 }
 
 // loadProvince returns the details of the province under the trust list of profile. Only the first authority
-// that sees a list asks the node, which audits each read of the subject keys.
+// that sees a list asks the node, which audits each read of the subject keys. A province may have no subject key
+// yet. That is not an error, but the node is then asked again at each call.
 func (n *Node) loadProvince(ctx context.Context, token string, profile *api.AuthorityProfile) (*Province, error) {
 	if p := n.province.Load(); p != nil && p.trustList == profile.TrustList && p.SubjectKeys != nil {
 		return p, nil
@@ -80,12 +81,12 @@ func (n *Node) fetchCodeTypes(ctx context.Context, province trust.Province) (map
 		return nil, fmt.Errorf("reading the province's credential types: %w", err)
 	}
 
-	CodeTypes := map[string]bool{}
+	codeTypes := map[string]bool{}
 	for _, t := range listed.Types {
-		CodeTypes[t.Code] = t.IssuedAsCode
+		codeTypes[t.Code] = t.IssuedAsCode
 	}
 
-	return CodeTypes, nil
+	return codeTypes, nil
 }
 
 // IsListed reports whether the province's trust list has an anchor for the authority with this code. It asks

@@ -28,13 +28,14 @@ func (n *Node) NewSession() *Session { return &Session{node: n} }
 func (s *Session) SetTokens(tokens []string) { s.tokens.Store(&tokens) }
 
 // TryTokens calls request with one token after the other, until the node does not refuse it. It starts with the
-// token that is in use, and leaves the last one in use.
+// token that is in use, and leaves the last one in use. It returns the error of the last call.
 func (s *Session) TryTokens(request func() error) (err error) {
 	tokens := *s.tokens.Load()
-	first := max(slices.Index(tokens, s.token), 0)
+	first := max(slices.Index(tokens, s.token), 0) // no token may be in use yet, or SetTokens may have removed it
 	for i := range tokens {
 		s.token = tokens[(first+i)%len(tokens)]
-		if err = request(); !IsTokenRefused(err) {
+		err = request()
+		if !IsTokenRefused(err) {
 			break
 		}
 	}

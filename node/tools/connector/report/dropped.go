@@ -16,8 +16,9 @@ func (f *Folder) RecordDropped(rows []*rules.Row) error {
 		return nil
 	}
 
-	if codes, err := readCodes(filepath.Join(f.dir, heldCodesFile)); len(codes) == 0 {
-		return err
+	heldCodes, err := readCodes(filepath.Join(f.dir, heldCodesFile))
+	if len(heldCodes) == 0 {
+		return err // nil if nobody has been asked to confirm anything
 	}
 
 	var lines [][]string

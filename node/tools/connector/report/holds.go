@@ -15,7 +15,8 @@ import (
 )
 
 // RecordHold logs the hold and records its code so that Confirm accepts it. Earlier codes stay
-// valid: each covers only the rows that were held when it was shown.
+// valid: each covers only the rows that were held when it was shown. It does nothing in a dry run, or if the code
+// has been recorded already.
 func (f *Folder) RecordHold(hold *limit.Hold) error {
 	path := filepath.Join(f.dir, heldCodesFile)
 	codes, err := readCodes(path)
@@ -28,7 +29,8 @@ func (f *Folder) RecordHold(hold *limit.Hold) error {
 	}
 
 	f.logHold(hold)
-	codes = append(codes[max(0, len(codes)-maxHeldCodes):], hold.Code)
+	newestCodes := codes[max(0, len(codes)-maxHeldCodes):]
+	codes = append(newestCodes, hold.Code)
 	return atomicfile.Write(path, func(file *os.File) error {
 		_, err := file.WriteString(strings.Join(codes, "\n") + "\n")
 		return err
@@ -118,6 +120,7 @@ func Confirm(dir, code string) error {
 		return fmt.Errorf("no change with the code %.40q is held in %s", code, dir)
 	}
 
+	// dir must be the state directory of a single authority, or an authority's folder in that of a store.
 	isInStore := state.CheckVersion(filepath.Join(dir, ".."), state.StoreVersion) == nil
 	if err := state.CheckVersion(dir, state.SingleVersion); err != nil && !isInStore {
 		return err

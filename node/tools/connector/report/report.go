@@ -39,7 +39,7 @@ func (f *Folder) WriteReport(writeLines func(LineFunc) error) (problemCount int,
 		}
 
 		if haveSameContent(file.Name(), f.ReportPath()) {
-			return errReportUnchanged
+			return errReportUnchanged // an error makes atomicfile.Write keep the old file
 		}
 
 		return nil

@@ -34,7 +34,11 @@ func (s *Sender) defersListings(round *Round) bool {
 		return false
 	}
 
-	return !round.CanVouch || round.View.CountRows(state.TablePending, MaxRoutineRows+1) > MaxRoutineRows
+	if !round.CanVouch { // no listing may be sent now
+		return true
+	}
+
+	return round.View.CountRows(state.TablePending, MaxRoutineRows+1) > MaxRoutineRows
 }
 
 // deferListing moves the listing of an item to the backlog.
@@ -48,7 +52,7 @@ func (o *outbox) deferListing(it *item) {
 }
 
 // Listings removes at most one batch of keys from the backlog, and sends the listings that they still need. It
-// returns their number. See remote.Batch for givesUpIfBusy.
+// returns the number of events that it has sent. See remote.Batch for givesUpIfBusy.
 func (s *Sender) Listings(ctx context.Context, authority *remote.Authority, givesUpIfBusy bool) (_ int, err error) {
 	now := trust.TimeOf(time.Now())
 	v := s.cfg.Store.NewView()
@@ -57,7 +61,7 @@ func (s *Sender) Listings(ctx context.Context, authority *remote.Authority, give
 	o := s.newOutbox(authority, v)
 	o.givesUpIfBusy = givesUpIfBusy
 
-	var nextKey *rules.RowKey
+	var nextKey *rules.RowKey // the first key that is left in the backlog, or nil
 	keyCount := 0
 	for key := range v.BacklogKeys(s.backlogCursor) {
 		it := newBacklogItem(v, key, now)
@@ -90,7 +94,8 @@ func (s *Sender) Listings(ctx context.Context, authority *remote.Authority, give
 
 // newBacklogItem decides about a key of the backlog. The item has no event unless the row still needs its listing.
 func newBacklogItem(v *state.View, key rules.RowKey, now trust.Time) item {
-	if r := v.Reconciled(key); r != nil && v.Pending(key) == nil { // a pending row returns by itself
+	// A row that is pending again is left to Sender.Pending, which sends its listing or defers it again.
+	if r := v.Reconciled(key); r != nil && v.Pending(key) == nil {
 		if d := v.Decide(r, now); v.OnlyLists(r, &d) {
 			return item{row: r, decision: d, isFromBacklog: true}
 		}

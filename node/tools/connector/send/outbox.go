@@ -57,14 +57,29 @@ func (s *Sender) newOutbox(authority *remote.Authority, v *state.View) *outbox {
 	}
 }
 
+// The terms of outbox.estimatedBytes.
+const (
+	eventBytes      = 220 // an event without its texts and its references
+	referenceBytes  = 80  // its references to a licence and to an event that it corrects
+	identifierBytes = 20  // what an item's licenceID needs beyond its own length
+)
+
+const (
+	// reserveBytes is kept free in a batch, because hasRoomFor does not estimate the size of the next item.
+	reserveBytes = 16 << 10
+	// maxVersionLookups bounds outbox.versionCount.
+	maxVersionLookups = statuslog.MaxEvents
+)
+
 // hasRoomFor reports whether the events of an item fit into the next batch.
 func (o *outbox) hasRoomFor(it *item) bool {
 	return len(o.events)+len(it.decision.Events) <= statuslog.MaxEvents &&
-		o.versionCount+it.row.Version < statuslog.MaxEvents &&
-		o.estimatedBytes < statuslog.MaxBatchBytes-16<<10
+		o.versionCount+it.row.Version < maxVersionLookups &&
+		o.estimatedBytes < statuslog.MaxBatchBytes-reserveBytes
 }
 
-// enqueue adds the events of an item to the next batch. If that is full, it is sent first.
+// enqueue adds the events of an item to the next batch. If that is full, it is sent first. The result of an item
+// without events is stored at once.
 func (o *outbox) enqueue(ctx context.Context, it *item) error {
 	if it.decision.Events == nil {
 		return o.storeResult(ctx, it)
@@ -76,9 +91,10 @@ func (o *outbox) enqueue(ctx context.Context, it *item) error {
 		}
 	}
 
-	if o.authority.SecondOfficer && it.row.Version > 1 && it.row.LicenceSubjects != nil {
+	isFileOfHigherVersion := it.row.Version > 1 && it.row.LicenceSubjects != nil
+	if o.authority.SecondOfficer && isFileOfHigherVersion {
 		it.licenceID = o.view.RelinkIdentifier(it.row)
-		o.estimatedBytes += 20 + len(it.licenceID)
+		o.estimatedBytes += identifierBytes + len(it.licenceID)
 		o.versionCount += it.row.Version
 	}
 
@@ -86,16 +102,17 @@ func (o *outbox) enqueue(ctx context.Context, it *item) error {
 	for _, e := range it.decision.Events {
 		e.SourceStatusCode = rules.StatusCodeForLog(e.SourceStatusCode, o.cfg.SourceName)
 		o.events = append(o.events, e)
-		o.estimatedBytes += 220 + 2*(len(e.Reason)+len(e.SourceStatusCode))
+		o.estimatedBytes += eventBytes + 2*(len(e.Reason)+len(e.SourceStatusCode))
 		if e.Licence != nil || e.Corrects != nil {
-			o.estimatedBytes += 80
+			o.estimatedBytes += referenceBytes
 		}
 	}
 
 	return nil
 }
 
-// flush sends the queued events as the next batch. A dry run only lists them.
+// flush sends the queued events as the next batch, and then stores the results of their items. A dry run adds the
+// events to the report instead of sending them.
 func (o *outbox) flush(ctx context.Context) error {
 	if o.view.Err() != nil {
 		return o.view.Err() // a history may be incomplete
@@ -142,6 +159,7 @@ func (o *outbox) appendBatch(ctx context.Context) error {
 	return nil
 }
 
+// newEventsRequest returns the next batch in the form that the operator signs.
 func (o *outbox) newEventsRequest(number uint64) api.Events {
 	// With several subject keys, only its digest lets the node find a file's earlier affirmations, and
 	// so see that the file is not leaving a revoked licence.
@@ -150,6 +168,7 @@ func (o *outbox) newEventsRequest(number uint64) api.Events {
 	events := make([]api.Event, 0, len(o.events))
 	for i := range o.items {
 		for _, e := range o.items[i].decision.Events {
+			// o.events has the same events in the same order, but with the status codes that the log takes.
 			event := api.EventFromLog(&o.events[len(events)])
 			if needsDigests && e.Kind == statuslog.KindAffirmation {
 				event.Subject = nil
@@ -190,7 +209,8 @@ func (o *outbox) reportDryRunEvents() {
 	}
 }
 
-// storeResult records that the events of an item, if any, are in the log.
+// storeResult records that the events of an item, if any, are in the log. An item from the backlog only leaves the
+// backlog. Any other row stays pending, or else is reconciled or forgotten, and its line in the report is updated.
 func (o *outbox) storeResult(ctx context.Context, it *item) error {
 	r := it.row
 	w := o.writes

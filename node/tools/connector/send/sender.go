@@ -107,8 +107,9 @@ func (s *Sender) Pending(ctx context.Context, round *Round) (Receipt, error) {
 		return o.receipt, err
 	}
 
-	// Otherwise each later pass would step over all the deleted keys.
-	if rowCount > statuslog.MaxEvents && remainingCount == 0 {
+	// Each later pass would step over the tombstones of the deleted rows. One range deletion covers them all.
+	const maxTombstones = statuslog.MaxEvents
+	if rowCount > maxTombstones && remainingCount == 0 {
 		o.writes.Clear(state.TablePending)
 	}
 

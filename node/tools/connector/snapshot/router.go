@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -138,7 +137,8 @@ func (r *StoreRouter) Finish(s *Snapshot) error {
 //
 // An identifier takes precedence over the column, because only its issuer can report the licence's
 // status, and after a merger the column often names the successor. That holds even if the issuer is not
-// connected. Its row would be of no use to the column's authority.
+// connected. Its row would be of no use to the column's authority. The column decides only if the identifier
+// cannot be parsed, or if its issuer is neither connected nor in the trust list.
 func (r *StoreRouter) findOwner(ctx context.Context, row *source.Row) (string, error) {
 	column := strings.ToUpper(sheet.Compact(row.Fields[source.ColumnAuthority]))
 	cell := row.Fields[source.ColumnIdentifier]
@@ -178,9 +178,12 @@ func issuerPart(cell string) string {
 	return issuer
 }
 
+// countStray counts a row of an authority that is not connected. The row counts under the empty code if its own may
+// be personal data, or would exceed maxStrayCodes.
 func (r *StoreRouter) countStray(code string, isValid bool) {
 	_, isCounted := r.strays[code]
-	if !isCounted && (len(r.strays) >= maxStrayCodes || !isSafeToQuote(code)) {
+	isFull := len(r.strays) >= maxStrayCodes
+	if !isCounted && (isFull || !isSafeToQuote(code)) {
 		code = ""
 	}
 
@@ -197,7 +200,8 @@ func (r *StoreRouter) countStray(code string, isValid bool) {
 // isSafeToQuote reports whether a cell is certainly a credit code. Some identity numbers pass for one.
 func isSafeToQuote(code string) bool {
 	_, err := identifier.ParseCitizenNumber(code)
-	return err != nil && review.IsCreditCode(code)
+	isCitizenNumber := err == nil
+	return !isCitizenNumber && review.IsCreditCode(code)
 }
 
 func (r *StoreRouter) countAdverse(code string) {
@@ -208,8 +212,14 @@ func (r *StoreRouter) countAdverse(code string) {
 	*r.adverseCounts[code]++
 }
 
-// AdverseCount returns how many rows of a connected authority have a known status other than valid.
-func (r *StoreRouter) AdverseCount(code string) int { return *cmp.Or(r.adverseCounts[code], new(0)) }
+// AdverseCount returns how many rows of a connected authority have a known status other than valid or expired.
+func (r *StoreRouter) AdverseCount(code string) int {
+	if count := r.adverseCounts[code]; count != nil {
+		return *count
+	}
+
+	return 0
+}
 
 // Strays returns the counts of the rows that belong to no connected authority, sorted by code.
 func (r *StoreRouter) Strays() []StrayCount {

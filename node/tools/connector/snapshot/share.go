@@ -60,9 +60,11 @@ func visitRows(ctx context.Context, data []byte, visit func(*source.Row) error) 
 			return errors.New("the saved copy of the table is corrupt")
 		}
 
-		if err := visit(&row); err != nil && row.Line > 0 {
-			return fmt.Errorf("line %d: %w", row.Line, err)
-		} else if err != nil {
+		if err := visit(&row); err != nil {
+			if row.Line > 0 {
+				return fmt.Errorf("line %d: %w", row.Line, err)
+			}
+
 			return err
 		}
 	}

@@ -63,10 +63,15 @@ func (r *Reader) Read(ctx context.Context, since time.Time, router Router) *Snap
 	return s
 }
 
+// rowsPerReport is the number of rows between two calls of OnRead.
+const rowsPerReport = 1024
+
+// fill reads the source into s. It gives each row to the share that router names, unless that authority is not
+// connected.
 func (r *Reader) fill(ctx context.Context, s *Snapshot, router Router) (err error) {
 	latestChange := latestTime{zone: r.Zone}
 	s.ReadResult, err = r.Source.Read(ctx, s.Since, func(row *source.Row) error {
-		if s.IsWholeTable() && s.TotalRows%1024 == 0 {
+		if s.IsWholeTable() && s.TotalRows%rowsPerReport == 0 {
 			r.OnRead(s.TotalRows, row.TotalRows)
 		}
 
@@ -157,10 +162,12 @@ func explainSpillError(err error) error {
 // dormant authority would make each poll start months ago.
 type latestTime struct {
 	zone      *time.Location
-	cell      string
-	unixMicro int64
+	cell      string // the cell that add has accepted last
+	unixMicro int64  // the result, which is never in the future
 }
 
+// add takes the time of change of one row. It ignores a time that is unreadable, or further ahead than the
+// source's clock may be.
 func (l *latestTime) add(cell string) {
 	// A database writes times so that they sort as text. Missing the latest time would only lengthen a poll.
 	if cell <= l.cell {

@@ -58,7 +58,7 @@ func (v *View) BacklogKeys(first rules.RowKey) iter.Seq[rules.RowKey] {
 	return func(yield func(rules.RowKey) bool) {
 		it := v.newIterator(TableBacklog)
 		for it.SeekGE(appendKey(nil, v.prefix, TableBacklog, first[:])); it.Valid(); it.Next() {
-			if !yield(rules.RowKey(it.Key()[len(v.prefix)+1:])) {
+			if !yield(v.rowKeyOf(it.Key())) {
 				break
 			}
 		}

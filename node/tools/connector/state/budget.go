@@ -17,6 +17,8 @@ type ChangeBudget struct {
 	Used [3]float64
 	At   int64 // when Used was updated, in Unix seconds
 
+	// The remaining fields are pass numbers, not counts. Holds compares them with a row's FirstSeenPass.
+
 	// Cleared is the pass up to which no row is held.
 	Cleared uint64
 	// Checked is the last pass in which the table looked complete. Later rows are held.
@@ -31,20 +33,27 @@ type ChangeBudget struct {
 
 // Holds reports whether a pending row with the given effect must wait.
 func (b *ChangeBudget) Holds(r *rules.Row, effect rules.Effect) bool {
-	switch pass := r.FirstSeenPass; {
-	case pass <= b.Cleared:
+	pass := r.FirstSeenPass
+	if pass <= b.Cleared {
 		return false
-	case effect.NeedsConfirmation:
-		return true
-	case effect.IsAdverse && pass <= b.Held, effect.LiftsStatus && pass <= b.HeldLifts:
-		return true
-	case effect.IsAdverse && r.IsUnreadable() && pass <= b.HeldFlaws:
-		return true
-	case effect.IsAdverse && !r.IsUnreadable():
-		return pass > max(b.Checked, b.Adverse)
-	default:
-		return pass > b.Checked
 	}
+
+	hasTooManyAdverse := effect.IsAdverse && pass <= b.Held
+	hasTooManyLifts := effect.LiftsStatus && pass <= b.HeldLifts
+	hasTooManyFlaws := effect.IsAdverse && r.IsUnreadable() && pass <= b.HeldFlaws
+	isOverBudget := hasTooManyAdverse || hasTooManyLifts || hasTooManyFlaws
+	if effect.NeedsConfirmation || isOverBudget {
+		return true
+	}
+
+	// A row waits until the table has looked complete. A readable adverse status waits only until it has been
+	// checked against its budget.
+	lastReleasedPass := b.Checked
+	if effect.IsAdverse && !r.IsUnreadable() {
+		lastReleasedPass = max(b.Checked, b.Adverse)
+	}
+
+	return pass > lastReleasedPass
 }
 
 var tableBudgetKey = []byte{byte(tableState)} // no Store of a directory of StoreVersion has an empty prefix

@@ -36,6 +36,15 @@ func boolFields(r *rules.Row) [14]*bool {
 	}
 }
 
+// The first varint of an encoded row packs four 16-bit fields. The lowest holds the flags, starting with those of
+// boolFields.
+const (
+	versionShift             = 16
+	licenceSubjectCountShift = 32
+	versionSubjectCountShift = 48
+	packedFieldMask          = 0xffff
+)
+
 // These flags mark the optional values that precede the subjects of an encoded row, in this order.
 const (
 	hasReplacedKeyFlag = 1 << 15
@@ -54,11 +63,13 @@ func trailingNumbers(r *rules.Row) [3]int64 {
 
 func stringFields(r *rules.Row) [3]*string { return [...]*string{&r.Name, &r.Reason, &r.SourceStatus} }
 
+// appendRow appends the stored form of r to b.
 func appendRow(b []byte, r *rules.Row) []byte {
 	b = append(b, r.Key[:]...)
 
-	// The value packs four 16-bit fields. The lowest holds the bits of boolFields.
-	flags := int64(r.Version)<<16 | int64(len(r.LicenceSubjects))<<32 | int64(len(r.VersionSubjects))<<48
+	flags := int64(r.Version) << versionShift
+	flags |= int64(len(r.LicenceSubjects)) << licenceSubjectCountShift
+	flags |= int64(len(r.VersionSubjects)) << versionSubjectCountShift
 	for i, flag := range boolFields(r) {
 		if *flag {
 			flags |= 1 << i
@@ -111,7 +122,8 @@ func appendTrailer(b []byte, r *rules.Row) []byte {
 	}
 
 	numbers := trailingNumbers(r)
-	if numbers == [len(numbers)]int64{} {
+	areAllZero := numbers == [len(numbers)]int64{}
+	if areAllZero {
 		if flags != 0 {
 			b = append(b, flags)
 		}
@@ -146,7 +158,7 @@ func decodeRow(b []byte) (r rules.Row, err error) {
 		*flag = flags&(1<<i) != 0
 	}
 
-	r.Version = int(flags >> 16 & 0xffff)
+	r.Version = int((flags >> versionShift) & packedFieldMask)
 	r.Status = statuslog.Status(readVarint())
 	r.Flaw = rules.Problem(readVarint())
 	r.EffectiveAt = trust.Time(readVarint())
@@ -175,8 +187,9 @@ func decodeRow(b []byte) (r rules.Row, err error) {
 		b = b[copy(r.RangeDigest[:], b):]
 	}
 
-	licenceSubjectCount := flags >> 32 & 0xffff
-	versionSubjectCount := flags >> 48
+	// The four lists of subjects follow each other. The last has no count, and ends where too few bytes remain.
+	licenceSubjectCount := (flags >> licenceSubjectCountShift) & packedFieldMask
+	versionSubjectCount := flags >> versionSubjectCountShift
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
 		switch {
 		case int64(len(r.LicenceSubjects)) < licenceSubjectCount:
@@ -190,6 +203,7 @@ func decodeRow(b []byte) (r rules.Row, err error) {
 		}
 	}
 
+	// The rest is the trailer, which may be empty or have only its byte of flags; see appendTrailer.
 	for i, flag := range trailingBoolFields(&r) {
 		*flag = len(b) > 0 && b[0]&(1<<i) != 0
 	}

@@ -44,7 +44,7 @@ func open(dir string, failure *stateFailure) (*DB, error) {
 	db, err := runUntilFailure(context.Background(), failure, func(context.Context) (*pebble.DB, error) {
 		return pebble.Open(filepath.Join(dir, "db"), newPebbleOptions(vfs.Default, failure))
 	})
-	if failure.err() != nil {
+	if failure.err() != nil { // a write has failed, so the advice about a second connector would mislead
 		return nil, err
 	}
 
@@ -66,7 +66,9 @@ const memTableBytes = 8 << 20
 // up to two memtables. An unknown amount of space passes.
 func checkFreeSpace(disk vfs.FS, dir string) error {
 	const minFreeBytes = 2 * memTableBytes
-	if usage, err := disk.GetDiskUsage(dir); err == nil && usage.TotalBytes > 0 && usage.AvailBytes < minFreeBytes {
+	usage, err := disk.GetDiskUsage(dir)
+	isUsageKnown := err == nil && usage.TotalBytes > 0
+	if isUsageKnown && usage.AvailBytes < minFreeBytes {
 		return fmt.Errorf("the disk of the state directory %s has less than %d MiB free; free some space, and start the connector again",
 			dir, minFreeBytes>>20)
 	}
@@ -103,7 +105,8 @@ func (db *DB) Copy() (*DB, error) {
 	return dbCopy, nil
 }
 
-// Close unlocks the state directory. After a Failure, only the end of the process does that.
+// Close unlocks the state directory. After a Failure, only the end of the process does that. If db is the result
+// of Copy, Close also deletes its files.
 func (db *DB) Close() error {
 	if db.Failure() != nil {
 		if db.original != nil {
@@ -139,7 +142,7 @@ func (db *DB) TempDir() string { return db.dir }
 // BytesWritten returns the size of all writes since the database was opened.
 func (db *DB) BytesWritten() uint64 { return db.pebble.Metrics().WAL.BytesIn }
 
-// load calls decode with the value under key, if there is one.
+// load calls decode with the value under key, if there is one. It returns errCorruptState if decode fails.
 func (db *DB) load(key []byte, decode func([]byte) error) error {
 	value, closer, err := db.pebble.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {

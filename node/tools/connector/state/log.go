@@ -25,7 +25,8 @@ func (s *Store) StoreLogPage(page *api.AuthorityBatchPage) (outdatesComparisons 
 	w := s.NewBatch()
 	batchNumber := s.Number
 	if isReset {
-		if s.Cursor != "" { // thousands of range deletions would slow down every read
+		// A new store has nothing to delete, and a range deletion for each of thousands would slow down every read.
+		if s.Cursor != "" {
 			w.Clear(TableLog)
 		}
 
@@ -95,11 +96,11 @@ func (b *Batch) PutEntry(e *statuslog.Entry) error {
 		Corrects:         e.Corrects,
 		Licence:          e.Licence,
 	})
-	b.set(
-		TableLog,
-		binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index),
-		value,
-	)
+
+	// The position and the index follow the row key, so the events of one subject sort in the order of the log.
+	eventKey := binary.BigEndian.AppendUint64(k[:], e.Ref.Position)
+	eventKey = binary.BigEndian.AppendUint32(eventKey, e.Ref.Index)
+	b.set(TableLog, eventKey, value)
 	return err
 }
 
@@ -150,7 +151,7 @@ func (v *View) ScanLog() *LogScanner {
 func (s *LogScanner) IsValid() bool { return s.iterator.Valid() }
 
 // Key returns the kind and the subject of the current event.
-func (s *LogScanner) Key() rules.RowKey { return rules.RowKey(s.iterator.Key()[len(s.view.prefix)+1:]) }
+func (s *LogScanner) Key() rules.RowKey { return s.view.rowKeyOf(s.iterator.Key()) }
 
 // Next moves to the next event.
 func (s *LogScanner) Next() { s.iterator.Next() }

@@ -94,7 +94,8 @@ func (v *View) findProposedPass() uint64 {
 
 	for it.First(); it.Valid(); it.Next() {
 		value := it.Value()
-		flags, _ := binary.Varint(value[min(len(value), len(rules.RowKey{})):]) // the next pass reports a corrupt row
+		afterKey := value[min(len(value), len(rules.RowKey{})):]
+		flags, _ := binary.Varint(afterKey) // the next pass reports a corrupt row
 		if flags&proposedRowFlag != 0 {
 			r, err := decodeRow(value)
 			v.recordError(err)

@@ -24,6 +24,7 @@ type Sorter struct {
 const (
 	bucketBits        = 9
 	bucketBufferBytes = 8 << 10
+	lengthPrefixBytes = 4
 )
 
 // Len returns the number of rows that have been added.
@@ -31,10 +32,14 @@ func (s *Sorter) Len() int { return s.rowCount }
 
 // Add adds a copy of r.
 func (s *Sorter) Add(r *rules.Row) error {
-	b := &s.buckets[binary.BigEndian.Uint16(r.Key[:])>>(16-bucketBits)]
+	leadingBits := binary.BigEndian.Uint16(r.Key[:]) >> (16 - bucketBits)
+	b := &s.buckets[leadingBits]
+
 	start := len(b.Buffer)
-	b.Buffer = appendRow(append(b.Buffer, 0, 0, 0, 0), r)
-	binary.BigEndian.PutUint32(b.Buffer[start:], uint32(len(b.Buffer)-start-4))
+	b.Buffer = append(b.Buffer, 0, 0, 0, 0) // room for the length, which is not known yet
+	b.Buffer = appendRow(b.Buffer, r)
+	rowBytes := len(b.Buffer) - start - lengthPrefixBytes
+	binary.BigEndian.PutUint32(b.Buffer[start:], uint32(rowBytes))
 	s.rowCount++
 	if len(b.Buffer) < bucketBufferBytes {
 		return nil
@@ -64,7 +69,8 @@ func (s *Sorter) Groups(ctx context.Context) iter.Seq2[[]rules.Row, error] {
 				}
 
 				group = append(group, r)
-				if j+1 == len(encodedRows) || rules.RowKey(encodedRows[j+1]) != r.Key {
+				isLastOfKey := j+1 == len(encodedRows) || rules.RowKey(encodedRows[j+1]) != r.Key
+				if isLastOfKey {
 					if !yield(group, nil) {
 						return
 					}
@@ -90,8 +96,8 @@ func (s *Sorter) sortBucket(b *spill.Bucket, scratch *[]byte) (encodedRows [][]b
 
 	*scratch = data
 	for len(data) > 0 {
-		end := 4 + binary.BigEndian.Uint32(data)
-		encodedRows = append(encodedRows, data[4:end])
+		end := lengthPrefixBytes + binary.BigEndian.Uint32(data)
+		encodedRows = append(encodedRows, data[lengthPrefixBytes:end])
 		data = data[end:]
 	}
 
@@ -100,7 +106,9 @@ func (s *Sorter) sortBucket(b *spill.Bucket, scratch *[]byte) (encodedRows [][]b
 			return order
 		}
 
-		return cap(b) - cap(a) // an earlier row has more of the array after it
+		// Rows with the same key keep the order of their insertion. All are slices of one array, so the earlier
+		// row has the larger capacity.
+		return cap(b) - cap(a)
 	})
 
 	return encodedRows, nil

@@ -67,8 +67,11 @@ func (v *View) newIterator(table Table) *pebble.Iterator {
 	return it
 }
 
+// rowKeyOf returns the row key in a database key, where it follows the store's prefix and the table's byte.
+func (v *View) rowKeyOf(dbKey []byte) rules.RowKey { return rules.RowKey(dbKey[len(v.prefix)+1:]) }
+
 // forEachValue calls visit with each value that a table has under a row key, and with the remainder
-// of its database key.
+// of its database key. TableLog has a value for each event; the other tables have at most one, and no remainder.
 func (v *View) forEachValue(table Table, k rules.RowKey, visit func(keySuffix, value []byte)) {
 	it := v.iterators[table]
 	if it == nil {

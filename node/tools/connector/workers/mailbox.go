@@ -51,7 +51,7 @@ func (m *Mailbox) Post(j *Job, step func(*Job)) {
 	wasBusy := m.isBusy
 	m.isBusy = true
 	if wasBusy {
-		j.group.jobs.Add(1)
+		j.group.jobs.Add(1) // the group lasts until handOver has started the letter
 		m.letters = append(m.letters, letter{group: j.group, kind: j.kind, step: step})
 	}
 

@@ -95,7 +95,8 @@ func (g *Group) Enqueue(kind Kind, works []func(*Job)) {
 	})
 }
 
-// run calls work on a worker that has been taken, and frees the worker that the job has in the end.
+// run calls work, for which the caller has taken a worker of the given kind. Afterwards it frees the job's worker,
+// which is of a different kind if work has called MoveTo.
 func (g *Group) run(kind Kind, work func(*Job)) {
 	j := &Job{group: g, kind: kind}
 	work(j)
