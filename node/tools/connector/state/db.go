@@ -44,8 +44,8 @@ func open(dir string, failure *stateFailure) (*DB, error) {
 	db, err := runUntilFailure(context.Background(), failure, func(context.Context) (*pebble.DB, error) {
 		return pebble.Open(filepath.Join(dir, "db"), newPebbleOptions(vfs.Default, failure))
 	})
-	if failure.err() != nil { // a write has failed, so the advice about a second connector would mislead
-		return nil, err
+	if writeErr := failure.err(); writeErr != nil { // the advice about a second connector would mislead
+		return nil, writeErr
 	}
 
 	if err != nil {
