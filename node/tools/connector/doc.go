@@ -27,4 +27,21 @@
 // log is complete up to a time. Otherwise, or if it stops, the heartbeat becomes overdue, and
 // verifiers no longer answer "valid" for the authority's licences. Identifiers of licences appear
 // in the state directory, but in no log message, error or request.
+//
+// # Terms
+//
+// All these packages use the following words.
+//
+//   - An adverse status is any but valid. To lift it is to make the licence valid again.
+//   - A listing is the event that first states that a licence is valid. The backlog has the rows that wait for one.
+//   - A flaw is a fault in a row's own cells. A problem is a flaw or a conflict with the log, and is reported.
+//   - A stored row is pending until the log agrees with it, and then reconciled. It is missing once the table has
+//     lost it.
+//   - A pass, in the stored state, is the number of a read that found a change. Each row has that of its last change.
+//   - A hold keeps pending rows from being sent until a person confirms them with a code. Meanwhile a hold mark, an
+//     event with the status "other", keeps each licence from passing. A hold is contained if the heartbeat goes on.
+//   - An orphan is a licence or file that the log keeps valid although no row accounts for it.
+//   - A share is one authority's rows in a read of the table. A stray is a row of no connected authority.
+//   - A round is one attempt of an authority to send its changes and its heartbeat. It loses a race if another writer
+//     takes the number of its batch.
 package connector

@@ -87,7 +87,8 @@ func (c *Connector) sendChanges(ctx context.Context) error {
 	return c.table.members().commonFailure()
 }
 
-// completePass is like pass, but waits for a comparison if the authorities cannot do with a poll.
+// completePass makes one pass, and waits for all its work. That is a poll if the authorities can use one, and
+// otherwise a comparison. It reports whether it has left out a busy authority.
 func (c *Connector) completePass(ctx context.Context) (hasSkipped bool, _ error) {
 	if run := c.collectComparison(); run != nil && errors.Is(run.err, source.ErrIncomplete) {
 		return false, run.err

@@ -132,6 +132,7 @@ type logAge struct {
 	readID    uint64 // see authority.Status.LogReadID
 }
 
+// add inserts an authority in order, and drops the one whose log was read last if there are too many.
 func (o *oldestLogs) add(a *authority.Authority, readID uint64) {
 	i := len(*o)
 	for i > 0 && (*o)[i-1].readID > readID {

@@ -19,6 +19,8 @@ func newServiceLog(log *slog.Logger) *serviceLog {
 	return &serviceLog{log: log, hasUndated: map[string]bool{}}
 }
 
+// recordPass logs a failure once, until it changes or ends, and logs ReadyMessage whenever a pass succeeds for the
+// first time since the start or a failure.
 func (l *serviceLog) recordPass(m *members, outcome *PassOutcome, err error) {
 	for _, a := range m.authorities {
 		l.recordUndatedRows(a)

@@ -18,6 +18,7 @@ type singleTable struct {
 	connected *members
 }
 
+// openSingleTable opens the only authority, and sets the parts of c that differ from those for a store.
 func openSingleTable(c *Connector) (table, error) {
 	shared := c.shared
 	shared.Limits = limit.SingleTable{CustomLimit: c.cfg.DailyChangeLimit}

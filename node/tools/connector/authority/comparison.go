@@ -66,6 +66,8 @@ func (a *Authority) prepareForComparison(ctx context.Context, j *workers.Job) *C
 	return a.newComparison()
 }
 
+// newComparison records what the authority knows before the table is read. Polls may change that while the comparison
+// runs.
 func (a *Authority) newComparison() *Comparison {
 	c := &Comparison{
 		Authority:     a,
@@ -200,14 +202,14 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 
 // recordEmptiness gives an empty table a pass of its own, which the mass-change limit holds.
 func (a *Authority) recordEmptiness(isEmpty bool) {
-	switch wasEmpty := a.store.Emptied != 0; {
+	switch wasEmpty := a.store.EmptiedPass != 0; {
 	case isEmpty == wasEmpty:
 		return
 	case isEmpty:
 		a.store.Pass++
-		a.store.Emptied = a.store.Pass
+		a.store.EmptiedPass = a.store.Pass
 	default:
-		a.store.Emptied = 0
+		a.store.EmptiedPass = 0
 	}
 
 	a.agenda.needsReconcile = true

@@ -56,7 +56,9 @@ func (a *Authority) sendHeartbeatIfDue(ctx context.Context) error {
 	return a.saveSourceNames(heartbeat.Generation, &profile)
 }
 
-// pushHeartbeat is like remote.Session.Heartbeat. After a conflict, the authority starts afresh.
+// pushHeartbeat sends a heartbeat, and returns the updated profile. If the node says that the log may have lost
+// changes, or that another connector has taken over, the authority forgets its details and its comparison, and starts
+// afresh.
 func (a *Authority) pushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	profile, err := a.session.Heartbeat(ctx, heartbeat)
 	if errors.Is(err, remote.ErrLogChanged) {

@@ -26,7 +26,7 @@ func (a *Authority) readLog(ctx context.Context, j *workers.Job) error {
 	return err
 }
 
-// refreshLogCopy is like readLog, but keeps the token and the worker. It reports whether the copy has changed.
+// refreshLogCopy reads the rest of the log with the token that is in use. It reports whether the copy has changed.
 func (a *Authority) refreshLogCopy(ctx context.Context) (hasChanged bool, _ error) {
 	for {
 		hasPageChanged, hasMore, err := a.readLogPage(ctx)
@@ -38,18 +38,16 @@ func (a *Authority) refreshLogCopy(ctx context.Context) (hasChanged bool, _ erro
 }
 
 // readLogPage adds the next page to the copy of the log, and loads the authority's details if they are missing or
-// outdated. It reports whether the copy has changed, and whether another page follows. Afterwards, the authority
-// needs a new snapshot before it may send; see tableCopy.canSend.
+// outdated. It reports whether the copy has changed, and whether another page follows.
 func (a *Authority) readLogPage(ctx context.Context) (hasChanged, hasMore bool, _ error) {
 	page, err := a.session.ReadLog(ctx, a.store.Cursor)
 	if err != nil {
 		return false, false, err
 	}
 
-	a.agenda.logReadID = a.shared.lastLogReadID.Add(1)
-	a.table.minIDToSend = a.shared.NextSnapshotID()
+	a.recordLogRead()
 
-	// After a reset the profile has a new generation, and may be missing sources.
+	// After a restore of the cluster, the log starts again, and the details may have changed too.
 	isReset := page.Reset != ""
 	if a.info == nil || a.info.TrustList != page.TrustList || isReset {
 		if err := a.loadInfo(ctx); err != nil {
@@ -57,16 +55,7 @@ func (a *Authority) readLogPage(ctx context.Context) (hasChanged, hasMore bool, 
 		}
 	}
 
-	if isReset && page.Reset != api.ResetStart {
-		a.log.Warn("the history of the status log has changed; reading the log again", "cause", page.Reset)
-	}
-
-	outdatesComparisons, err := a.store.StoreLogPage(page)
-	if outdatesComparisons {
-		a.discardComparisons()
-	}
-
-	if err != nil {
+	if err := a.storeLogPage(page); err != nil {
 		return false, false, err
 	}
 
@@ -76,6 +65,28 @@ func (a *Authority) readLogPage(ctx context.Context) (hasChanged, hasMore bool, 
 	}
 
 	return hasChanged, page.More, nil
+}
+
+// recordLogRead notes that the log has just been read. The stored rows may now be older than the log, so the
+// authority may send only once it has stored a snapshot that begins later.
+func (a *Authority) recordLogRead() {
+	a.agenda.logReadID = a.shared.lastLogReadID.Add(1)
+	a.table.minIDToSend = a.shared.NextSnapshotID()
+}
+
+// storeLogPage stores a page. If the page changes the log's past, the comparisons with the old log are discarded,
+// even if the page cannot be stored.
+func (a *Authority) storeLogPage(page *api.AuthorityBatchPage) error {
+	if page.Reset != "" && page.Reset != api.ResetStart {
+		a.log.Warn("the history of the status log has changed; reading the log again", "cause", page.Reset)
+	}
+
+	outdatesComparisons, err := a.store.StoreLogPage(page)
+	if outdatesComparisons {
+		a.discardComparisons()
+	}
+
+	return err
 }
 
 // loadInfo fetches the authority's details under the trust list in force.

@@ -148,7 +148,7 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 
 	// Only a comparison shows whether these rows are additional, or have lost their proper names.
 	a.table.misnamedCount += doubts.MisnamedCount
-	maxMissing := a.shared.Limits.AuthorityLimits(a.store.Rows).Missing
+	maxMissing := a.shared.Limits.AuthorityLimits(a.store.AcceptedRows).Missing
 	if a.table.misnamedCount > maxMissing && a.table.comparisonErr == nil {
 		a.discardComparisons()
 		return remote.ErrLogChanged
@@ -157,8 +157,8 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 	return nil
 }
 
-// finishPoll is like finishAttempt. An authority that drops out gets an early comparison, which reads the
-// profiles again and so may find a new token.
+// finishPoll records the result of a poll's attempt. If the authority has just dropped out, it asks for an early
+// comparison, which reads the profiles again and so may find a new token.
 func (a *Authority) finishPoll(err error) {
 	hadDroppedOut := a.attempts.hasDroppedOut
 	a.finishAttempt(err)

@@ -15,7 +15,7 @@ type Status struct {
 	HeartbeatInterval time.Duration // 0 if there is none, or it is unknown
 
 	Counts       parse.Counts // of the last comparison
-	AcceptedRows int          // see state.Record.Rows
+	AcceptedRows int          // see state.Record.AcceptedRows
 	Sent         int
 	SentByStatus map[string]int // set by a dry run
 	Reported     int            // the lines of the report
@@ -76,14 +76,15 @@ func (s *Status) Failure() error {
 	return s.intervalErr
 }
 
-// publishStatus must be called by the owner of the mailbox.
+// publishStatus replaces the Status by one that describes the authority's present state. Only the owner of the mailbox
+// may call it.
 func (a *Authority) publishStatus() {
 	isFailing := a.attempts.err != nil || a.table.comparisonErr != nil
 	isMissingComparison := a.agenda.awaitsComparison || a.table.comparison == nil
 	status := &Status{
 		HeartbeatInterval: a.info.HeartbeatInterval(),
 
-		AcceptedRows: a.store.Rows,
+		AcceptedRows: a.store.AcceptedRows,
 		Sent:         a.sender.SentCount(),
 		SentByStatus: a.sender.SentByStatus(),
 		Reported:     a.reportedCount,

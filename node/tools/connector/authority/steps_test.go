@@ -38,7 +38,7 @@ func newPolling(t *testing.T) *offlineAuthority {
 	n.table.cursor = time.Now().Add(-time.Hour)
 	n.lastHeartbeatAt = time.Now()
 	n.attempts.hasSent = true
-	n.store.Rows = 1
+	n.store.AcceptedRows = 1
 	n.store.HasSentHeartbeat = true
 	return n
 }

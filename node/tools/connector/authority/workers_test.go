@@ -31,7 +31,7 @@ func TestWhichWorkersSend(t *testing.T) {
 		{"the first rows after an empty table", true, 0, 1, 1, workers.FirstLoads},
 	} {
 		n := newPolling(t)
-		n.store.Rows = test.acceptedRows
+		n.store.AcceptedRows = test.acceptedRows
 		n.store.HasSentHeartbeat = test.hasHeartbeat
 		n.table.shareSize = test.shareSize
 		w := n.store.NewBatch()

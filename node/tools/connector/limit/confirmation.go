@@ -15,6 +15,8 @@ func (c *Checker) confirmationCode(description string) string {
 	return fmt.Sprintf("%x", sum[:5])
 }
 
+// massChangeCode returns the code that confirms the rows up to a pass. It starts with that pass, so that the pass can
+// be read back from a confirmed code, and the rest proves that the connector has issued it.
 func (c *Checker) massChangeCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.confirmationCode(strconv.FormatUint(pass, 10)))
 }
@@ -39,16 +41,16 @@ func passOfCode(code string) uint64 {
 func (c *Checker) applyConfirmation(rowCount int) error {
 	s := c.Store
 	pass := passOfCode(c.ConfirmedCode)
-	if c.ConfirmedCode != c.massChangeCode(pass) || pass <= s.Cleared {
+	if c.ConfirmedCode != c.massChangeCode(pass) || pass <= s.ClearedPass {
 		return nil
 	}
 
-	// A pass after Checked is one in which the table looked incomplete, so the person has confirmed its size too.
-	if pass > s.Checked {
-		s.Rows = rowCount
+	// The table looked incomplete in that pass, so the person has confirmed its size too.
+	if pass > s.CompletePass {
+		s.AcceptedRows = rowCount
 	}
 
-	s.Cleared = pass
+	s.ClearedPass = pass
 	clear(s.Used[:])
 	return c.Table.reset()
 }
@@ -80,6 +82,8 @@ func (c *Checker) confirmedOrphanCount() int {
 	return count
 }
 
+// orphansCode returns the code that confirms up to count orphans. It starts with the count, so that the count can be
+// read back from a confirmed code, and the rest proves that the connector has issued it.
 func (c *Checker) orphansCode(count int) string {
 	return fmt.Sprint(count, "-", c.confirmationCode(fmt.Sprint("orphans ", count)))
 }

@@ -27,20 +27,27 @@ type pendingCounts struct {
 	unreadableInForce sourceRowCount // the garbled rows that have lost the status of a licence in force
 	withoutExpiry     sourceRowCount // the other garbled rows of licences in force
 
-	latestPass     uint64 // pass of the newest row that counts
-	wasHeldBefore  bool   // a row needs a confirmation whatever the counts are
-	hasUndatedLift bool   // a row without a time lifts a status
-	hasLostLicence bool   // a licence that has not ended has left the table, as after a restore
-	hasLostEnd     bool   // a final status has left the table, as after a restore
+	latestPass    uint64 // pass of the newest row that counts
+	wasHeldBefore bool   // a row needs a confirmation whatever the counts are
+	restore       restoreSigns
+}
 
-	hasUndatedReinstatement bool // a row without a time lifts a status that the table itself has shown
-	hasMissingRow           bool // a row has left the table without having ended, whatever its name
+// restoreSigns holds what suggests that a table without times of change has been restored from a backup. Such a
+// table shows older statuses as if they were new, and lacks what was added after the backup.
+type restoreSigns struct {
+	liftsAnyStatus bool // a row without a time makes a licence valid again
+	liftsOwnStatus bool // it does so after the table itself has shown an adverse status
+
+	lacksAnyRow      bool // a row has left the table without having ended, even one with an irregular name
+	lacksRegularRow  bool // such a row had a regular name, so its removal was not the repair of a typing error
+	lacksFinalStatus bool // a final status, such as a revocation, has left the table
 }
 
 // A sourceRowCount estimates how many rows of the source lie behind some of the connector's rows. One
 // source row can give rows for a licence, its key, its lower versions and each revision of its file.
 type sourceRowCount struct{ licences, filesOfLicences, otherFiles int }
 
+// add counts r if it is the main row of a licence or a file. The other rows come from the same source rows.
 func (c *sourceRowCount) add(r *rules.Row) {
 	switch {
 	case r.IsLicenceKey(), r.ImpliedByHigherVersion:
@@ -84,7 +91,7 @@ func countHeldRows(
 			counts.addFlaw(r, v.Reconciled(r.Key), &d)
 		}
 
-		isNewToBudget := r.FirstSeenPass > s.Adverse // the last pass whose adverse statuses have been checked
+		isNewToBudget := r.FirstSeenPass > s.ChargedPass
 		if d.Effect.IsAdverse && !r.IsUnreadable() && isNewToBudget {
 			counts.newAdverse++
 		}
@@ -93,15 +100,16 @@ func countHeldRows(
 	return counts, errors.Join(v.Err(), ctx.Err())
 }
 
+// isExemptFromLimit reports whether a pending row counts against no daily limit.
 func isExemptFromLimit(v *state.View, r *rules.Row) bool {
 	switch {
 	case r.IsOrphan:
-		return true // see Checker.Orphans
+		return true // orphans have a hold of their own
 	case r.IsLicenceKey():
-		return !v.WasProposed(r) // the key's files count instead
+		return !v.WasProposed(r) // the key's files count instead, unless a migration has held the key itself
 	}
 
-	return r.HasEmptyName // whichever licence the row means is not listed
+	return r.HasEmptyName // such a row causes no event
 }
 
 // addObsolete counts a missing row that concerns no licence that could still pass.
@@ -143,9 +151,9 @@ func (c *pendingCounts) addEffect(r *rules.Row, d *rules.Decision) {
 			c.repairs++
 		}
 
-		c.hasUndatedLift = c.hasUndatedLift || r.IsUndated
+		c.restore.liftsAnyStatus = c.restore.liftsAnyStatus || r.IsUndated
 		if r.IsUndated && r.FollowsAdverse {
-			c.hasUndatedReinstatement = true
+			c.restore.liftsOwnStatus = true
 		}
 	}
 }
@@ -164,10 +172,10 @@ func (c *pendingCounts) addDefect(r *rules.Row, d *rules.Decision) {
 
 	switch d.Problem {
 	case rules.ProblemMissing:
-		c.hasMissingRow = true
-		c.hasLostLicence = c.hasLostLicence || !r.MayBeMisnamed() // a repair also removes such rows
+		c.restore.lacksAnyRow = true
+		c.restore.lacksRegularRow = c.restore.lacksRegularRow || !r.MayBeMisnamed()
 	case rules.ProblemFinal:
-		c.hasLostEnd = c.hasLostEnd || r.FollowsAdverse
+		c.restore.lacksFinalStatus = c.restore.lacksFinalStatus || r.FollowsAdverse
 	}
 }
 
@@ -218,7 +226,9 @@ func isMostlyAdverse(adverseCount, rowCount int, limits ChangeCounts) bool {
 	return adverseCount > max(rowCount/2, limits.Adverse)
 }
 
-// markCount returns how many of the held rows get a hold mark; see MayMark.
+// markCount returns how many of the held rows get a hold mark. While the heartbeat goes on, every row that would end a
+// licence needs one. Otherwise only readable adverse rows get one, and none of a first load, which may be the wrong
+// table.
 func (c *pendingCounts) markCount(isContained, isFirstLoad bool) int {
 	switch {
 	case isContained:
@@ -251,14 +261,14 @@ func (c *pendingCounts) vanishedCount(shrinkage int) int {
 	return min(c.Missing, unexplainedLoss)
 }
 
-// looksRestored reports whether reinstatements without a time may come from a backup. vanished is the
-// result of vanishedCount.
-func (c *pendingCounts) looksRestored(vanished int) bool {
-	// Here a missing row counts even if its name is doubtful, because real licences have odd identifiers too.
-	if c.hasUndatedReinstatement && c.hasMissingRow {
+// looksRestored reports whether the licences that become valid again may only come from a backup. That is likely
+// if the table has lost something at the same time. hasShrunk says that no new rows make up for the missing ones,
+// as they would after a renewal.
+func (s restoreSigns) looksRestored(hasShrunk bool) bool {
+	if s.liftsOwnStatus && s.lacksAnyRow { // the table itself has gone backwards, so the slightest loss is enough
 		return true
 	}
 
-	hasShrunk := c.hasLostLicence && vanished > 0 // a renewal only replaces a row
-	return c.hasUndatedLift && (hasShrunk || c.hasLostEnd)
+	hasLostLicence := s.lacksRegularRow && hasShrunk
+	return s.liftsAnyStatus && (hasLostLicence || s.lacksFinalStatus)
 }

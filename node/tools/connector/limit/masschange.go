@@ -41,8 +41,8 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 		return nil, err
 	}
 
-	s.Checked = max(s.Checked, s.Cleared)
-	newRows, err := countHeldRows(ctx, s, v, s.Checked, now)
+	s.CompletePass = max(s.CompletePass, s.ClearedPass)
+	newRows, err := countHeldRows(ctx, s, v, s.CompletePass, now)
 	if err != nil {
 		return nil, err
 	}
@@ -53,17 +53,14 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 	}
 
 	if looksComplete {
-		s.Checked = s.Pass
-		s.Rows = rowCount
+		s.CompletePass = s.Pass
+		s.AcceptedRows = rowCount
 	}
 
-	// Count the rows that are still held, old and new, unless there can be none.
-	var held pendingCounts
-	hasEarlierHold := prevRecord.Checked > s.Cleared || newRows.wasHeldBefore
-	lastPassOverBudget := max(s.Held, s.HeldLifts, s.HeldFlaws)
-	exceedsBudget := lastPassOverBudget > s.Cleared
-	if !looksComplete || hasEarlierHold || exceedsBudget {
-		if held, err = countHeldRows(ctx, s, v, s.Cleared, now); err != nil {
+	var held pendingCounts // old and new rows
+	hadHold := prevRecord.CompletePass > s.ClearedPass || newRows.wasHeldBefore
+	if !looksComplete || hadHold || c.isOverBudget() { // otherwise there can be none
+		if held, err = countHeldRows(ctx, s, v, s.ClearedPass, now); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +68,7 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 	heldChangeCount := held.Adverse + held.unreadable + held.Lifted
 	isClear := looksComplete && heldChangeCount == 0
 	if isClear {
-		s.Cleared = s.Pass
+		s.ClearedPass = s.Pass
 	}
 
 	hasRoomForMarks := c.Table.reserveMarks(s, held.markCount(looksComplete, s.IsFirstLoad()))
@@ -85,21 +82,31 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 		return nil, nil
 	}
 
+	hold := c.newMassChangeHold(&held, &newRows, looksComplete)
+	hold.hasTooManyMarks = !hasRoomForMarks
+	return hold, nil
+}
+
+// isOverBudget reports whether some pass has exceeded a budget, and nobody has confirmed it.
+func (c *Checker) isOverBudget() bool {
+	s := c.Store
+	return max(s.HeldAdversePass, s.HeldLiftsPass, s.HeldFlawsPass) > s.ClearedPass
+}
+
+// newMassChangeHold describes the held rows to a person. newRows counts those that are new since the table last
+// looked complete.
+func (c *Checker) newMassChangeHold(held, newRows *pendingCounts, looksComplete bool) *Hold {
+	hold := &Hold{Rows: c.Counts.Rows, ChangeCounts: held.ChangeCounts, Contained: looksComplete}
+	lastCoveredPass := held.latestPass
 	if !looksComplete {
-		// Even if no row counts, the code must cover the pass that emptied the table, and a pass after Checked.
-		// Otherwise its confirmation would not accept the table's present size; see applyConfirmation.
-		held.latestPass = max(held.latestPass, s.Emptied, s.Checked+1)
-		held.Flawed = max(held.Flawed, newRows.Flawed) // an adverse row counts as flawed even if it is sent
+		// The person also confirms the table's size. So even if no row is held, the code must cover a pass in which
+		// the table looked incomplete, and the pass that emptied it.
+		lastCoveredPass = max(lastCoveredPass, c.Store.CompletePass+1, c.Store.EmptiedPass)
+		hold.Flawed = max(hold.Flawed, newRows.Flawed) // an adverse row counts as flawed even if it is sent
 	}
 
-	return &Hold{
-		Code:         c.massChangeCode(held.latestPass),
-		Rows:         c.Counts.Rows,
-		ChangeCounts: held.ChangeCounts,
-		Contained:    looksComplete,
-
-		hasTooManyMarks: !hasRoomForMarks,
-	}, nil
+	hold.Code = c.massChangeCode(lastCoveredPass)
+	return hold
 }
 
 // namedRowCount returns the size of the table for the limits. A table that loses its identifiers has shrunk, but is
@@ -119,23 +126,15 @@ func (c *Checker) namedRowCount() int {
 // as incomplete only if the connector cannot tell which licences might wrongly pass.
 func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Time) (looksComplete bool, _ error) {
 	s := c.Store
-	limits := c.Table.AuthorityLimits(cmp.Or(s.Rows, rowCount))
-	isEmpty := s.Emptied > s.Checked // the table was emptied in a pass that has not been accepted
+	limits := c.Table.AuthorityLimits(cmp.Or(s.AcceptedRows, rowCount))
+	isEmpty := s.EmptiedPass > s.CompletePass // the table was emptied in a pass that has not been accepted
 	if s.IsFirstLoad() {
-		if counts.wasHeldBefore { // the lost hold may also include suspended licences, which have no mark
-			s.Held = s.Pass
-		}
-
-		// A mostly adverse load passes if it is within the daily limit, but not if the whole store looks that way.
-		if c.Signs.IsMostlyAdverse {
-			limits.Adverse = 0
-		}
-
-		return !isEmpty && counts.isPlausibleFirstLoad(rowCount, limits), nil
+		isPlausible := c.checkFirstLoad(&counts, rowCount, limits)
+		return isPlausible && !isEmpty, nil
 	}
 
 	// A revocation does not wait for the rest of the table.
-	if err := c.chargeAdverse(&counts, limits, now); err != nil {
+	if err := c.chargeOrHoldAdverse(&counts, limits, now); err != nil {
 		return false, err
 	}
 
@@ -144,7 +143,7 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 	}
 
 	hasRoomForMarks := c.reserveNewMarks(&counts, limits)
-	vanished := counts.vanishedCount(s.Rows - rowCount)
+	vanished := counts.vanishedCount(s.AcceptedRows - rowCount)
 	isPartOfTruncation := vanished > 0 && c.Signs.LooksTruncated
 	if !hasRoomForMarks || isPartOfTruncation {
 		return false, nil
@@ -159,36 +158,52 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 	// because they cause nothing that a repair cannot undo.
 	areFlawsWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Adverse: counts.unreadable}, limits, now)
 	if !areFlawsWithinLimit {
-		s.HeldFlaws = s.Pass
+		s.HeldFlawsPass = s.Pass
 	}
 
-	if counts.looksRestored(vanished) {
-		s.HeldLifts = s.Pass
+	if counts.restore.looksRestored(vanished > 0) {
+		s.HeldLiftsPass = s.Pass
 		return true, nil
 	}
 
-	return true, c.chargeLifts(&counts, limits, now)
+	return true, c.chargeOrHoldLifts(&counts, limits, now)
 }
 
-// chargeAdverse charges the new adverse statuses to the budgets. If they do not fit, it holds those of all passes up to
-// the current one.
-func (c *Checker) chargeAdverse(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
+// checkFirstLoad reports whether a first load needs no confirmation as a whole. It charges no budget. If the log has
+// hold marks from a lost state directory, it holds all adverse statuses.
+func (c *Checker) checkFirstLoad(counts *pendingCounts, rowCount int, limits ChangeCounts) (isPlausible bool) {
+	if counts.wasHeldBefore { // that hold may also have included suspended licences, which get no mark
+		c.Store.HeldAdversePass = c.Store.Pass
+	}
+
+	// A mostly adverse load passes if it is within the daily limit, but not if the whole store looks that way.
+	if c.Signs.IsMostlyAdverse {
+		limits.Adverse = 0
+	}
+
+	return counts.isPlausibleFirstLoad(rowCount, limits)
+}
+
+// chargeOrHoldAdverse charges the new adverse statuses to the daily budgets of the authority and the table. If they do
+// not fit, it holds all adverse statuses up to the current pass.
+func (c *Checker) chargeOrHoldAdverse(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
 	currentPass := c.Store.Pass
-	c.Store.Adverse = currentPass
+	c.Store.ChargedPass = currentPass
 	isCharged, err := c.spendWithTable(ChangeCounts{Adverse: counts.newAdverse}, limits, now)
 	if err != nil || !isCharged {
-		c.Store.Held = currentPass
+		c.Store.HeldAdversePass = currentPass
 	}
 
 	return err
 }
 
-// chargeLifts is like chargeAdverse, for the new reinstatements. The repair of a bad row is free.
-func (c *Checker) chargeLifts(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
+// chargeOrHoldLifts charges the licences that become valid again to the daily budgets of the authority and the table.
+// If they do not fit, it holds all such changes up to the current pass. The repair of a bad row is free.
+func (c *Checker) chargeOrHoldLifts(counts *pendingCounts, limits ChangeCounts, now trust.Time) error {
 	currentPass := c.Store.Pass
 	isCharged, err := c.spendWithTable(ChangeCounts{Lifted: counts.Lifted - counts.repairs}, limits, now)
 	if err != nil || !isCharged {
-		c.Store.HeldLifts = currentPass
+		c.Store.HeldLiftsPass = currentPass
 	}
 
 	return err
@@ -223,7 +238,7 @@ func (c *Checker) reserveNewMarks(counts *pendingCounts, limits ChangeCounts) (h
 	}
 
 	newMarks := 0
-	areNewAdverseRowsHeld := c.Store.Held > c.Store.Checked // see chargeAdverse
+	areNewAdverseRowsHeld := c.Store.HeldAdversePass > c.Store.CompletePass // see chargeOrHoldAdverse
 	if areNewAdverseRowsHeld {
 		newMarks += counts.Adverse
 	}

@@ -1,7 +1,6 @@
 package limit
 
 import (
-	"cmp"
 	"sync"
 
 	"github.com/hutong-project/hutong/node/tools/connector/state"
@@ -108,6 +107,8 @@ func (t *StoreTable) reset() error {
 	return t.db.SaveTableBudget(t.budget)
 }
 
+// reserveMarks replaces an authority's reservation of hold marks by count. It may always shrink, but grows only while
+// all authorities together stay within the maximum.
 func (t *StoreTable) reserveMarks(s *state.Store, count int) (hasRoom bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,37 +137,55 @@ type Signs struct {
 
 // A ShareSize counts the rows of one authority.
 type ShareSize struct {
-	Accepted int // see state.Record.Rows
+	Accepted int // when its table was last accepted; 0 before its first load
 	Read     int // in a snapshot of the whole table
 	Adverse  int // those of Read with a known status other than valid
 }
 
-// Inspect records the size of the table, and returns the signs that the sizes of all its shares show.
+// Inspect takes the sizes of all authorities' shares. It records the size of the table, on which the table's limits
+// depend, and reports whether the table as a whole looks truncated or wrongly mapped.
 func (t *StoreTable) Inspect(shares []ShareSize) Signs {
 	rowCount := 0
 	for _, share := range shares {
-		rowCount += cmp.Or(share.Accepted, share.Read)
+		if share.isFirstLoad() {
+			rowCount += share.Read
+		} else {
+			rowCount += share.Accepted // a faulty read must not change the limits
+		}
 	}
 
 	t.mu.Lock()
 	t.rowCount = rowCount
 	t.mu.Unlock()
 
-	var lostRows, newRows, newAdverseRows int
-	for _, share := range shares {
-		// One authority that loses all its rows must not make the table look truncated.
-		loss := max(share.Accepted-share.Read, 0)
-		lostRows += min(loss, t.AuthorityLimits(share.Accepted).Missing)
+	return Signs{
+		LooksTruncated:  t.countLostRows(shares) > dailyLimits(rowCount, t.customLimit).Missing,
+		IsMostlyAdverse: t.areFirstLoadsMostlyAdverse(shares),
+	}
+}
 
-		isFirstLoad := share.Accepted == 0
-		if isFirstLoad {
-			newRows += share.Read
-			newAdverseRows += share.Adverse
+func (s ShareSize) isFirstLoad() bool { return s.Accepted == 0 }
+
+// countLostRows adds up the rows that the authorities have lost. Each loss counts only up to its authority's limit,
+// so that one authority which loses all its rows does not make the table look truncated.
+func (t *StoreTable) countLostRows(shares []ShareSize) (count int) {
+	for _, share := range shares {
+		loss := max(share.Accepted-share.Read, 0)
+		count += min(loss, t.AuthorityLimits(share.Accepted).Missing)
+	}
+
+	return count
+}
+
+// areFirstLoadsMostlyAdverse judges the first loads of all authorities as if they were one.
+func (t *StoreTable) areFirstLoadsMostlyAdverse(shares []ShareSize) bool {
+	var rowCount, adverseCount int
+	for _, share := range shares {
+		if share.isFirstLoad() {
+			rowCount += share.Read
+			adverseCount += share.Adverse
 		}
 	}
 
-	return Signs{
-		LooksTruncated:  lostRows > dailyLimits(rowCount, t.customLimit).Missing,
-		IsMostlyAdverse: isMostlyAdverse(newAdverseRows, newRows, dailyLimits(newRows, t.customLimit)),
-	}
+	return isMostlyAdverse(adverseCount, rowCount, dailyLimits(rowCount, t.customLimit))
 }

@@ -167,7 +167,9 @@ type censusEntry struct {
 	problem    rules.Problem // the worst that keeps the licence from passing, or 0
 }
 
-// addToEntry adds one of the rows to which a source row expands.
+// addToEntry folds r, one of the rows to which a source row expands, into the entry of that source row. A row for a
+// licence key or a lower version shows that the source row names something, but its date, type and flaw are not the
+// licence's own.
 func (p *parser) addToEntry(entry *censusEntry, r *rules.Row) {
 	entry.hasName = entry.hasName || !r.IsUnnamed()
 	if isDerived(r) {
@@ -176,7 +178,7 @@ func (p *parser) addToEntry(entry *censusEntry, r *rules.Row) {
 
 	entry.hasExpired = entry.hasExpired || hasExpired(r, trust.TimeOf(p.now))
 	entry.typeCode = cmp.Or(entry.typeCode, typeOf(r))
-	entry.problem = max(entry.problem, p.blockingFlaw(r))
+	entry.problem = max(entry.problem, p.blockingFlaw(r)) // a higher number is a worse flaw
 }
 
 // blockingFlaw returns the flaw of r if that keeps its licence from passing, and otherwise 0.

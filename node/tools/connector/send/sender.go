@@ -120,7 +120,8 @@ func (s *Sender) Pending(ctx context.Context, round *Round) (Receipt, error) {
 	return o.receipt, o.writes.Commit(false)
 }
 
-// newItem decides about a pending row.
+// newItem decides which events a pending row needs, and whether it must wait for a person. Orphans wait for a
+// confirmation of their own, and any other row for that of its mass change.
 func (s *Sender) newItem(r *rules.Row, round *Round) item {
 	it := item{row: r, decision: round.View.Decide(r, round.Now), isObsolete: r.IsObsolete(round.Now)}
 	if r.IsOrphan {

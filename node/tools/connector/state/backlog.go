@@ -22,7 +22,8 @@ type BacklogWriter struct {
 // NewBacklogWriter returns a writer that skips the keys which v has already. The caller must flush it.
 func (s *Store) NewBacklogWriter(v *View) *BacklogWriter { return &BacklogWriter{store: s, view: v} }
 
-// Add is like Batch.AddToBacklog.
+// Add records that the reconciled row with this key may still need its listing. It writes nothing if the backlog has
+// the key already.
 func (w *BacklogWriter) Add(key rules.RowKey) error {
 	isPresent := false
 	w.view.forEachValue(TableBacklog, key, func(_, _ []byte) { isPresent = true })

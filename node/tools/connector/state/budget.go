@@ -17,30 +17,33 @@ type ChangeBudget struct {
 	Used [3]float64
 	At   int64 // when Used was updated, in Unix seconds
 
-	// The remaining fields are pass numbers, not counts. Holds compares them with a row's FirstSeenPass.
+	// Holds compares the remaining fields with a row's FirstSeenPass.
 
-	// Cleared is the pass up to which no row is held.
-	Cleared uint64
-	// Checked is the last pass in which the table looked complete. Later rows are held.
-	Checked uint64
-	// Adverse takes the place of Checked for adverse statuses, which do not wait for the rest of the table.
-	Adverse uint64
-	// Held and HeldLifts are the last passes with too many adverse changes and too many reinstatements.
-	Held, HeldLifts uint64
-	// HeldFlaws is the last pass with too many unreadable rows. They hold back no readable status.
-	HeldFlaws uint64
+	// ClearedPass is the pass up to which no row is held.
+	ClearedPass uint64 `json:"Cleared"`
+	// CompletePass is the last pass in which the table looked complete. Later rows are held.
+	CompletePass uint64 `json:"Checked"`
+	// ChargedPass is the last pass whose adverse statuses have been checked against the budget. It takes the place
+	// of CompletePass for them, because they do not wait for the rest of the table.
+	ChargedPass uint64 `json:"Adverse"`
+	// HeldAdversePass is the last pass with too many adverse changes.
+	HeldAdversePass uint64 `json:"Held"`
+	// HeldLiftsPass is the last pass with too many lifted statuses.
+	HeldLiftsPass uint64 `json:"HeldLifts"`
+	// HeldFlawsPass is the last pass with too many unreadable rows. They hold back no readable status.
+	HeldFlawsPass uint64 `json:"HeldFlaws"`
 }
 
 // Holds reports whether a pending row with the given effect must wait.
 func (b *ChangeBudget) Holds(r *rules.Row, effect rules.Effect) bool {
 	pass := r.FirstSeenPass
-	if pass <= b.Cleared {
+	if pass <= b.ClearedPass {
 		return false
 	}
 
-	hasTooManyAdverse := effect.IsAdverse && pass <= b.Held
-	hasTooManyLifts := effect.LiftsStatus && pass <= b.HeldLifts
-	hasTooManyFlaws := effect.IsAdverse && r.IsUnreadable() && pass <= b.HeldFlaws
+	hasTooManyAdverse := effect.IsAdverse && pass <= b.HeldAdversePass
+	hasTooManyLifts := effect.LiftsStatus && pass <= b.HeldLiftsPass
+	hasTooManyFlaws := effect.IsAdverse && r.IsUnreadable() && pass <= b.HeldFlawsPass
 	isOverBudget := hasTooManyAdverse || hasTooManyLifts || hasTooManyFlaws
 	if effect.NeedsConfirmation || isOverBudget {
 		return true
@@ -48,9 +51,9 @@ func (b *ChangeBudget) Holds(r *rules.Row, effect rules.Effect) bool {
 
 	// A row waits until the table has looked complete. A readable adverse status waits only until it has been
 	// checked against its budget.
-	lastReleasedPass := b.Checked
+	lastReleasedPass := b.CompletePass
 	if effect.IsAdverse && !r.IsUnreadable() {
-		lastReleasedPass = max(b.Checked, b.Adverse)
+		lastReleasedPass = max(b.CompletePass, b.ChargedPass)
 	}
 
 	return pass > lastReleasedPass

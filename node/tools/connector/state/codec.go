@@ -17,6 +17,7 @@ import (
 
 var errCorruptState = errors.New("the state directory is corrupt; remove it, and the next run will read the log and the table again")
 
+// boolFields returns the flags of r in the order of their bits in the stored form, which must not change.
 func boolFields(r *rules.Row) [14]*bool {
 	return [...]*bool{
 		&r.IsUndated,

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -139,5 +140,19 @@ func TestSorter(t *testing.T) {
 
 	if s.spillFile.IsEmpty() {
 		t.Error("the sorter has not used a spill file")
+	}
+}
+
+// The members of the stored record must keep their names, whatever the fields are called.
+func TestRecordReadsStoredNames(t *testing.T) {
+	const stored = `{"Rows":1,"Emptied":2,"Cleared":3,"Checked":4,"Adverse":5,"Held":6,"HeldLifts":7,"HeldFlaws":8}`
+	var got Record
+	trusttest.Must(0, json.Unmarshal([]byte(stored), &got))
+
+	want := Record{AcceptedRows: 1, EmptiedPass: 2, ChangeBudget: ChangeBudget{
+		ClearedPass: 3, CompletePass: 4, ChargedPass: 5, HeldAdversePass: 6, HeldLiftsPass: 7, HeldFlawsPass: 8,
+	}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("Unmarshal(%s) = %+v, want %+v", stored, got, want)
 	}
 }

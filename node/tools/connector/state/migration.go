@@ -39,7 +39,7 @@ func (s *Store) migrate() (err error) {
 	switch {
 	case !v.IsEmpty(tableProposed):
 		err = s.holdProposedRows(v)
-	case s.Pass > s.Cleared: // otherwise no row is held
+	case s.Pass > s.ClearedPass: // otherwise no row is held
 		s.ProposedPass = max(s.ProposedPass, v.findProposedPass())
 	}
 

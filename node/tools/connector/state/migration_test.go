@@ -44,7 +44,7 @@ func TestProposedRowsNeedConfirmation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStore(t)
-			s.Record = Record{Pass: 1, ChangeBudget: ChangeBudget{Cleared: 1}}
+			s.Record = Record{Pass: 1, ChangeBudget: ChangeBudget{ClearedPass: 1}}
 			w := s.NewBatch()
 			for _, r := range rows {
 				r.FirstSeenPass = 1

@@ -40,8 +40,8 @@ type Record struct {
 	Number    uint64 // the number of the authority's last batch that counts
 
 	Pass             uint64 // counts the reads that found a change
-	Rows             int    // the table's row count when it was last accepted; 0 before the first load
-	Emptied          uint64 // the pass since which the table is empty; 0 if it has rows
+	AcceptedRows     int    `json:"Rows"`    // the size of the last accepted table; 0 before the first load
+	EmptiedPass      uint64 `json:"Emptied"` // the pass since which the table is empty; 0 if it has rows
 	OrphansConfirmed bool   // the first load had no valid orphans, or a person has confirmed them
 	// Marks is the number of hold marks that the authority has reserved, out of those that a whole table may have.
 	Marks int `json:",omitzero"`
@@ -105,7 +105,7 @@ func (db *DB) OpenStore(code, sourceName string) (*Store, error) {
 func (s *Store) SetTerms(terms rules.View) { s.terms.Store(&terms) }
 
 // IsFirstLoad reports whether the authority has never accepted a table with rows.
-func (s *Store) IsFirstLoad() bool { return s.Rows == 0 }
+func (s *Store) IsFirstLoad() bool { return s.AcceptedRows == 0 }
 
 // SaveRecord makes the Record durable, with all earlier writes.
 func (s *Store) SaveRecord() error { return s.NewBatch().Commit(true) }
