@@ -34,6 +34,11 @@
 //
 //   - An adverse status is any but valid. To lift it is to make the licence valid again.
 //   - A listing is the event that first states that a licence is valid. The backlog has the rows that wait for one.
+//   - A subject is the keyed hash by which the log names a licence or a file. After a change of the province's subject
+//     key, each has several, and its row is stored under the oldest.
+//   - A sealed file has a signed range for each revision. To affirm the file is to list its last range. A licence key,
+//     the table's own primary key, links the files of a licence that has no identifier.
+//   - A row with a higher version of an identifier implies a row with the status "superseded" for each lower one.
 //   - A flaw is a fault in a row's own cells. A problem is a flaw or a conflict with the log, and is reported.
 //   - A stored row is pending until the log agrees with it, and then reconciled. It is missing once the table has
 //     lost it.

@@ -48,7 +48,8 @@ func (p *progress) advanceLoad(rowCount int) {
 	}
 }
 
-// trackSending returns the function to call for each pending row of a round.
+// trackSending returns the function to call for each pending row of a round, which reports the progress. countRows
+// returns the number of those rows, and is called only if somebody listens.
 func (p *progress) trackSending(countRows func() int) (onRow func()) {
 	if p.callbacks.OnSend == nil {
 		return func() {}

@@ -136,8 +136,9 @@ func fetchAuthorityCode(ctx context.Context, node *remote.Node, token string) (s
 
 // logMemberChanges logs the authorities that have joined or left, and the profiles that have become unusable.
 func logMemberChanges(log *slog.Logger, before, after *members) {
+	isStarting := len(before.authorities) == 0 // thousands of authorities may join then
 	for _, a := range after.authorities {
-		if len(before.authorities) > 0 && before.byCode[a.Code()] == nil {
+		if !isStarting && before.byCode[a.Code()] == nil {
 			a.Log().Info("the authority is now connected")
 		}
 	}

@@ -94,10 +94,13 @@ func (s *service) run(ctx context.Context) error {
 // makePass makes one pass, and returns the failure of the table or of all authorities, or nil.
 func (s *service) makePass(ctx context.Context) error {
 	s.collectComparison()
-	hasOnlyComparisons := s.lastComparison == nil || !s.canAnyPoll()
+	isPollUseless := s.lastComparison == nil || !s.canAnyPoll()
 	_, pollErr := s.pass(ctx, s.wait)
-	if run := s.runningComparison; run != nil && hasOnlyComparisons {
-		s.wait(run.done, 0) // a single authority waits for the comparison, and a store gives up at once
+
+	// Without a poll, only a comparison gives the pass a result. The wait of a single authority ignores the timeout,
+	// and that of a store ends at once.
+	if run := s.runningComparison; run != nil && isPollUseless {
+		s.wait(run.done, 0)
 		s.collectComparison()
 	}
 

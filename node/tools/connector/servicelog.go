@@ -54,7 +54,8 @@ func (l *serviceLog) recordUndatedRows(a *authority.Authority) {
 		"rows", count)
 }
 
-// recordStore logs the counts if they have changed by more than the progress of a load.
+// recordStore logs the counts if they have changed. They change at every pass while some authorities are loading, so
+// then only a change in the number of failing ones is logged.
 func (l *serviceLog) recordStore(counts StoreCounts) {
 	isStillLoading := counts.Loading > 0 && l.storeCounts.Loading > 0
 	isOnlyProgress := isStillLoading && counts.Failing == l.storeCounts.Failing

@@ -72,7 +72,7 @@ type Authority struct {
 	mailbox workers.Mailbox
 
 	status         atomic.Pointer[Status] // written by the owner of the mailbox
-	isComparing    atomic.Bool            // written by the Comparison that the authority takes part in
+	isComparing    atomic.Bool            // set while Join runs, and from Begin until Finish has ended
 	isDisconnected atomic.Bool
 	queuedSummary  atomic.Pointer[summaryPush] // set by the owner of the mailbox, and cleared by SendSummary
 

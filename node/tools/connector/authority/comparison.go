@@ -44,7 +44,10 @@ func (a *Authority) Join(ctx context.Context, j *workers.Job, joined chan<- *Com
 
 	a.post(j, func(j *workers.Job) {
 		c := a.prepareForComparison(ctx, j)
-		a.isComparing.Store(false) // the connector may have stopped waiting for it
+
+		// If the authority joins too late, nobody takes c or would ever clear the flag. Whoever does take c sets
+		// the flag again, with Begin.
+		a.isComparing.Store(false)
 		if c != nil {
 			joined <- c
 		}

@@ -99,8 +99,9 @@ func (a *Authority) reconcileAndRefresh(ctx context.Context, sourceHold *limit.H
 	return err
 }
 
-// explainRefusal returns err, unless a batch may have been refused for lack of approval only because it was outdated.
-// To find out, it reads the log. If that or the authority's details have changed, it returns remote.ErrLogChanged.
+// explainRefusal tells a real remote.ErrApprovalRequired from a lost race. The cluster checks a batch's number last,
+// so an outdated batch may get that error too. It reads the log, and returns remote.ErrLogChanged if the log or the
+// authority's details have changed. Any other err is returned as it is.
 func (a *Authority) explainRefusal(ctx context.Context, err error) error {
 	if !errors.Is(err, remote.ErrApprovalRequired) {
 		return err

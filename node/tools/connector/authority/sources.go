@@ -18,7 +18,7 @@ import (
 // registerSource claims the source's name, and makes it known to the cluster. It returns what a
 // person must confirm before the first heartbeat, or nil.
 func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err error) {
-	if a.info.Interval == 0 {
+	if a.info.Interval == 0 { // without heartbeats, the name of the source does not matter
 		return nil, nil
 	}
 

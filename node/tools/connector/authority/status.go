@@ -155,8 +155,12 @@ func (a *Authority) isStale() bool {
 
 // tableFailure returns why the stored rows cannot keep licences valid, or nil.
 func (a *Authority) tableFailure() error {
-	if a.table.comparisonErr != nil || !a.isStale() {
+	if a.table.comparisonErr != nil {
 		return a.table.comparisonErr
+	}
+
+	if !a.isStale() {
+		return nil
 	}
 
 	switch standby := a.table.comparison.Standby; {

@@ -243,10 +243,13 @@ func (w *pendingWriter) wasAccepted(stored storedVersions) bool {
 		return true
 	case stored.pending == nil:
 		return false
+	case stored.pending.IsMissing: // an earlier pass has kept it when it left the table
+		return true
 	}
 
-	// A row without an effect is held only if the table has not looked complete, or been confirmed, since it came.
-	return stored.pending.IsMissing || !w.store.Holds(stored.pending, rules.Effect{})
+	// Without an effect, no budget holds a row, so it is held only until its table is accepted.
+	awaitsAcceptance := w.store.Holds(stored.pending, rules.Effect{})
+	return !awaitsAcceptance
 }
 
 // dropsHeldStatus reports whether r takes back an adverse status that the mass-change limit holds.

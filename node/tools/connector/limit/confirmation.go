@@ -89,31 +89,42 @@ func (c *Checker) orphansCode(count int) string {
 }
 
 // Source returns the Hold that a state directory needs before it uses a source's name, or nil. profile has the
-// authority's sources. If a person has confirmed a replacement, it also sets the store's OrphansConfirmed.
+// authority's sources. A confirmed replacement also confirms the orphans, so it sets the store's OrphansConfirmed.
 func (c *Checker) Source(name string, profile *api.AuthorityProfile) *Hold {
 	s := c.Store
-	isNewDirectory := s.Source == ""
-	hasNewerInstance := s.Highest > s.Instance // a different directory has claimed the name since this one
-	hold := &Hold{Rows: c.Counts.Rows, TakenOver: !isNewDirectory && hasNewerInstance}
-	hold.Replaces = hold.TakenOver || (isNewDirectory && profile.HasSource(name))
-	hold.AddsSource = isNewDirectory && !hold.Replaces && len(profile.Sources) > 0
-	if !hold.Replaces && !hold.AddsSource {
+	hold := &Hold{Rows: c.Counts.Rows}
+	switch isNewDirectory := s.Source == ""; {
+	case !isNewDirectory && s.Highest > s.Instance: // a different directory has claimed the name since this one
+		hold.TakenOver = true
+		hold.Replaces = true
+	case isNewDirectory && profile.HasSource(name):
+		hold.Replaces = true
+	case isNewDirectory && len(profile.Sources) > 0:
+		hold.AddsSource = true
+	default:
 		return nil
 	}
 
-	if hold.Replaces && !s.OrphansConfirmed { // one confirmation covers the replacement and the rows that it has lost
+	if hold.Replaces && !s.OrphansConfirmed {
 		hold.WithoutRow = c.OrphanCount
 	}
 
-	hold.Code = c.confirmationCode(fmt.Sprintln("source", name, hold.Replaces, hold.WithoutRow))
-	if hold.TakenOver { // an earlier confirmation must not take the source back
-		hold.Code = c.confirmationCode(fmt.Sprintln(hold.Code, s.Instance))
-	}
-
+	hold.Code = c.sourceCode(name, hold)
 	if c.ConfirmedCode != hold.Code {
 		return hold
 	}
 
 	s.OrphansConfirmed = s.OrphansConfirmed || hold.Replaces
 	return nil
+}
+
+// sourceCode returns the code that confirms a hold about the name of a source.
+func (c *Checker) sourceCode(name string, hold *Hold) string {
+	code := c.confirmationCode(fmt.Sprintln("source", name, hold.Replaces, hold.WithoutRow))
+	if !hold.TakenOver {
+		return code
+	}
+
+	// Each takeover gets a new code, so that an earlier confirmation cannot take the source back.
+	return c.confirmationCode(fmt.Sprintln(code, c.Store.Instance))
 }

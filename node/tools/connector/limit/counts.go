@@ -179,11 +179,11 @@ func (c *pendingCounts) addDefect(r *rules.Row, d *rules.Decision) {
 	}
 }
 
-// addFlaw counts the signs of a garbled table in a flawed row. reconciled may be nil.
+// addFlaw counts what a flawed row has lost: its name, its status or its file's expiry date. Many such losses suggest
+// a garbled table. reconciled is the row's previous version, or nil.
 func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 	c.misnamed += compare.CountNewMisnamedRows(r, reconciled)
 
-	// A file whose cell is empty keeps the date in the log.
 	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
 	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
 	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
@@ -191,7 +191,8 @@ func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 		c.garbled.add(r)
 	}
 
-	// Such a row still says valid, even if an unreadable date makes it stop its licence.
+	// A licence in force counts once. Its row has lost only the date if that is unreadable, which stops the licence,
+	// or if it is empty and nothing else stops the licence.
 	hasLostOnlyExpiry := hasLostExpiry && (r.HasBadExpires || !d.StopsLicence)
 	if hasLostOnlyExpiry {
 		c.withoutExpiry.add(r)
@@ -261,7 +262,7 @@ func (c *pendingCounts) vanishedCount(shrinkage int) int {
 	return min(c.Missing, unexplainedLoss)
 }
 
-// looksRestored reports whether the licences that become valid again may only come from a backup. That is likely
+// looksRestored reports whether the licences that become valid again may merely come from a backup. That is likely
 // if the table has lost something at the same time. hasShrunk says that no new rows make up for the missing ones,
 // as they would after a renewal.
 func (s restoreSigns) looksRestored(hasShrunk bool) bool {

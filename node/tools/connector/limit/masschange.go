@@ -230,20 +230,21 @@ func (c *Checker) spendWithTable(change, limits ChangeCounts, now trust.Time) (f
 	return true, nil
 }
 
-// reserveNewMarks reserves the hold marks of the new rows. It reports false if they would add too many events to
-// every node's log.
+// reserveNewMarks reserves a hold mark for each new row that would end a licence, and is over its budget. It reports
+// false if the authority alone, or the whole table, would add too many events to every node's log.
 func (c *Checker) reserveNewMarks(counts *pendingCounts, limits ChangeCounts) (hasRoom bool) {
 	if counts.Adverse+counts.unreadable > max(maxHoldMarks, limits.Adverse) {
 		return false
 	}
 
 	newMarks := 0
-	areNewAdverseRowsHeld := c.Store.HeldAdversePass > c.Store.CompletePass // see chargeOrHoldAdverse
+	areNewAdverseRowsHeld := c.Store.HeldAdversePass > c.Store.CompletePass
 	if areNewAdverseRowsHeld {
 		newMarks += counts.Adverse
 	}
 
-	if counts.unreadable > limits.Adverse {
+	areUnreadableRowsHeld := counts.unreadable > limits.Adverse
+	if areUnreadableRowsHeld {
 		newMarks += counts.unreadable
 	}
 

@@ -21,8 +21,42 @@ func (p *parser) expandRow(sourceRow *source.Row, file *sealedFile, visit func(r
 		return p.expandIdentifiedFile(sourceRow, file.identifier, visit)
 	}
 
-	emitFileRow := func(setKeyAndName func(*source.Row, *rules.Row) error) error {
-		r, err := p.parse(sourceRow, setKeyAndName)
+	licenceRow, err := p.emitLicenceRows(sourceRow, file != nil, visit)
+	if err != nil || file == nil {
+		return err
+	}
+
+	return p.emitFileRows(sourceRow, file, &licenceRow, visit)
+}
+
+// emitFileRows calls visit with a row for each signed range of file, linked to licenceRow. A file without a range
+// causes no event, but gets one row for the report.
+func (p *parser) emitFileRows(
+	sourceRow *source.Row,
+	file *sealedFile,
+	licenceRow *rules.Row,
+	visit func(rules.Row) error,
+) error {
+	ranges := file.Ranges
+	status, _ := p.parseStatus(sourceRow)
+	if status != statuslog.StatusValid {
+		ranges = unionDigests(file.seenRanges, ranges) // a file that was replaced is still in somebody's hands
+	}
+
+	if len(ranges) == 0 {
+		r, err := p.parseUnusableFile(sourceRow, file)
+		if err != nil {
+			return err
+		}
+
+		return visit(r)
+	}
+
+	for _, digest := range ranges {
+		r, err := p.parse(sourceRow, func(_ *source.Row, r *rules.Row) error {
+			p.fillRangeRow(file, digest, licenceRow, r)
+			return nil
+		})
 		if err != nil {
 			return err
 		}
@@ -31,45 +65,23 @@ func (p *parser) expandRow(sourceRow *source.Row, file *sealedFile, visit func(r
 			r.Flaw = max(r.Flaw, rules.ProblemFileExpiry)
 		}
 
-		return visit(r)
-	}
-
-	licenceRow, err := p.emitLicenceRows(sourceRow, file != nil, visit)
-	if err != nil {
-		return err
-	}
-
-	if file == nil {
-		return nil // the row names no file
-	}
-
-	ranges := file.Ranges
-	status, _ := p.parseStatus(sourceRow)
-	if status != statuslog.StatusValid {
-		ranges = unionDigests(file.seenRanges, ranges) // a file that was replaced is still in somebody's hands
-	}
-
-	if len(ranges) == 0 { // no event can result, but the report needs a row
-		return emitFileRow(func(sourceRow *source.Row, r *rules.Row) (err error) {
-			r.Name = file.name
-			r.Flaw = file.flaw
-			markUnnamed(r, sourceRow)
-			r.HasLinkedFile, err = p.awaitsEnrolment(file) // see rules.Row.HasUnlistedSigner
-			return err
-		})
-	}
-
-	for _, digest := range ranges {
-		err := emitFileRow(func(_ *source.Row, r *rules.Row) error {
-			p.fillRangeRow(file, digest, &licenceRow, r)
-			return nil
-		})
-		if err != nil {
+		if err := visit(r); err != nil {
 			return err
 		}
 	}
 
 	return nil
+}
+
+// parseUnusableFile returns the row that reports a file without a signed range.
+func (p *parser) parseUnusableFile(sourceRow *source.Row, file *sealedFile) (rules.Row, error) {
+	return p.parse(sourceRow, func(sourceRow *source.Row, r *rules.Row) (err error) {
+		r.Name = file.name
+		r.Flaw = file.flaw
+		markUnnamed(r, sourceRow)
+		r.HasLinkedFile, err = p.awaitsEnrolment(file) // in an unnamed row, it means that the signer is not enrolled
+		return err
+	})
 }
 
 // awaitsEnrolment reports whether a file cannot pass until its signer is enrolled and the authority

@@ -158,6 +158,7 @@ func (p *parser) readRangesOrIdentifier(content string) (_ signedranges.File, id
 		return file, "", err
 	}
 
+	// The file is known by its identifier, so its ranges are of no use.
 	cred, _, err := p.authority.Files.ReadIssued(content)
 	if err != nil {
 		return signedranges.File{}, "", err

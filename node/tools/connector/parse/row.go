@@ -154,7 +154,8 @@ func (p *parser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
 	return nil
 }
 
-// markUnnamed gives r the key and the flaw of a row without a licence.
+// markUnnamed makes r a row that names no licence, and so appears only in the report. Its name is cut short, or is its
+// line if it has none. Its key is a digest of that name and the status, so that equal rows share a line of the report.
 func markUnnamed(r *rules.Row, sourceRow *source.Row) {
 	r.Name = fmt.Sprintf("%.256s", r.Name)
 	if r.Name == "" && sourceRow.Line > 0 {
@@ -216,8 +217,16 @@ func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 		r.Flaw = rules.ProblemLowerVersions
 	}
 
+	isIssuedAsCode := isParsed && p.authority.Shared.CodeTypes[licence.Type]
+	return p.setSubjects(r, isIssuedAsCode), nil
+}
+
+// setSubjects returns the subject of r.Name under the oldest subject key. If there are several keys, it also sets
+// r.Subjects, starting with the one that a first event must use: the oldest for a type that is issued as a code, and
+// otherwise the current one.
+func (p *parser) setSubjects(r *rules.Row, isIssuedAsCode bool) trust.Subject {
 	if len(p.subjectKeys) == 1 {
-		return p.subjectKeys[0].Subject(r.Name), nil
+		return p.subjectKeys[0].Subject(r.Name)
 	}
 
 	for _, k := range p.subjectKeys {
@@ -225,9 +234,9 @@ func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 	}
 
 	oldestSubject := r.Subjects[len(p.subjectKeys)-1]
-	if isParsed && p.authority.Shared.CodeTypes[licence.Type] { // a first event then uses the oldest key
+	if isIssuedAsCode {
 		slices.Reverse(r.Subjects)
 	}
 
-	return oldestSubject, nil
+	return oldestSubject
 }

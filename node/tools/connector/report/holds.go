@@ -67,7 +67,7 @@ func (f *Folder) logHold(hold *limit.Hold) {
 // ConfirmedCode returns the code that a person has confirmed, or "". Any goroutine may call it.
 func (f *Folder) ConfirmedCode() (string, error) {
 	codes, err := readCodes(filepath.Join(f.dir, confirmedCodeFile))
-	return strings.Join(codes, ""), err
+	return strings.Join(codes, ""), err // there is at most one
 }
 
 // ClearHold deletes the held and confirmed codes.

@@ -88,7 +88,7 @@ func badCell(r *rules.Row, p rules.Problem) (column, example string) {
 	case p == rules.ProblemMalformed && r.HasBadEffective:
 		return "effective", "2026-06-30 16:00:00"
 	case p == rules.ProblemMalformed && r.HasBadExpires:
-		p = rules.ProblemBadTime
+		return badCells[rules.ProblemBadTime].column, badCells[rules.ProblemBadTime].example
 	case p == rules.ProblemBadTime && r.HasBadChanged:
 		return "changed", "2026-06-30 16:00:00"
 	}

@@ -43,8 +43,9 @@ type outbox struct {
 	// The next batch.
 	items          []item
 	events         []statuslog.Event
-	estimatedBytes int // an upper bound on the size of the request
-	versionCount   int // an upper bound on the versions that the node must look up
+	itemIndexes    []int // for each event, the index of its item
+	estimatedBytes int   // an upper bound on the size of the request
+	versionCount   int   // an upper bound on the versions that the node must look up
 }
 
 func (s *Sender) newOutbox(authority *remote.Authority, v *state.View) *outbox {
@@ -91,6 +92,8 @@ func (o *outbox) enqueue(ctx context.Context, it *item) error {
 		}
 	}
 
+	// A file needs a second officer to move to a different licence, unless the node can see that this is only a
+	// higher version. The node then looks up each lower one.
 	isFileOfHigherVersion := it.row.Version > 1 && it.row.LicenceSubjects != nil
 	if o.authority.SecondOfficer && isFileOfHigherVersion {
 		it.licenceID = o.view.RelinkIdentifier(it.row)
@@ -102,6 +105,7 @@ func (o *outbox) enqueue(ctx context.Context, it *item) error {
 	for _, e := range it.decision.Events {
 		e.SourceStatusCode = rules.StatusCodeForLog(e.SourceStatusCode, o.cfg.SourceName)
 		o.events = append(o.events, e)
+		o.itemIndexes = append(o.itemIndexes, len(o.items)-1)
 		o.estimatedBytes += eventBytes + 2*(len(e.Reason)+len(e.SourceStatusCode))
 		if e.Licence != nil || e.Corrects != nil {
 			o.estimatedBytes += referenceBytes
@@ -136,12 +140,14 @@ func (o *outbox) flush(ctx context.Context) error {
 	}
 
 	o.items = o.items[:0]
+	o.itemIndexes = o.itemIndexes[:0]
 	o.events = make([]statuslog.Event, 0, len(o.events)) // a Signer may keep the old slice
 	o.estimatedBytes = 0
 	o.versionCount = 0
 	return nil
 }
 
+// appendBatch sends the queued events under the next number, and adds them to the receipt.
 func (o *outbox) appendBatch(ctx context.Context) error {
 	number := o.receipt.LastBatchNumber + 1
 	err := o.cfg.Session.Append(ctx, &remote.Batch{
@@ -161,29 +167,33 @@ func (o *outbox) appendBatch(ctx context.Context) error {
 
 // newEventsRequest returns the next batch in the form that the operator signs.
 func (o *outbox) newEventsRequest(number uint64) api.Events {
-	// With several subject keys, only its digest lets the node find a file's earlier affirmations, and
-	// so see that the file is not leaving a revoked licence.
-	needsDigests := o.authority.SecondOfficer && len(o.view.SubjectKeys) > 1
-
-	events := make([]api.Event, 0, len(o.events))
-	for i := range o.items {
-		for _, e := range o.items[i].decision.Events {
-			// o.events has the same events in the same order, but with the status codes that the log takes.
-			event := api.EventFromLog(&o.events[len(events)])
-			if needsDigests && e.Kind == statuslog.KindAffirmation {
-				event.Subject = nil
-				event.File = o.items[i].row.RangeDigest
-			}
-
-			if e.Licence != nil && slices.Contains(o.items[i].row.LicenceSubjects, *e.Licence) {
-				event.Identifier = o.items[i].licenceID
-			}
-
-			events = append(events, event)
-		}
+	events := make([]api.Event, len(o.events))
+	for i := range o.events {
+		events[i] = o.newRequestEvent(&o.events[i], &o.items[o.itemIndexes[i]])
 	}
 
 	return api.Events{Authority: o.authority.Authority, Number: number, Events: events}
+}
+
+// newRequestEvent converts one event of an item. If the authority has a second officer, the node checks that no file
+// escapes a revocation by moving to a different licence, so the result has what that check needs.
+func (o *outbox) newRequestEvent(e *statuslog.Event, it *item) api.Event {
+	event := api.EventFromLog(e)
+
+	// From a file's digest, the node can find the file's earlier affirmations under every subject key.
+	hasSeveralKeys := len(o.view.SubjectKeys) > 1
+	if o.authority.SecondOfficer && hasSeveralKeys && e.Kind == statuslog.KindAffirmation {
+		event.Subject = nil
+		event.File = it.row.RangeDigest
+	}
+
+	// From the licence's identifier, it can see that the file only moves to a higher version.
+	linksToRowsLicence := e.Licence != nil && slices.Contains(it.row.LicenceSubjects, *e.Licence)
+	if linksToRowsLicence {
+		event.Identifier = it.licenceID
+	}
+
+	return event
 }
 
 // reportDryRunEvents counts the queued events by status, and adds them to the report. A valid row whose expiry date

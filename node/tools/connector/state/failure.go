@@ -113,6 +113,7 @@ func (h haltingFS) OpenDir(name string) (vfs.File, error) {
 	return h.wrap(dir, nil)
 }
 
+// A haltingFile is a file whose failed writes never return.
 type haltingFile struct {
 	vfs.File
 	failure *stateFailure
