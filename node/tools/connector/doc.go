@@ -47,6 +47,12 @@
 //     event with the status "other", keeps each licence from passing. A hold is contained if the heartbeat goes on.
 //   - An orphan is a licence or file that the log keeps valid although no row accounts for it.
 //   - A share is one authority's rows in a read of the table. A stray is a row of no connected authority.
+//   - A source is a table under the name that its heartbeats carry; an authority may have several. A state directory
+//     claims that name by choosing an instance number above all earlier ones, and announces it to the cluster, which
+//     then refuses the lower instances. The authority's generation changes when the log may have lost some of its
+//     changes, as after a restore.
+//   - An officer is a person who writes to the authority's log by hand. An authority may require a second officer
+//     for some changes. An anchor is the entry of the trust list that enrols one of its signers.
 //   - A round is one attempt of an authority to send its changes and its heartbeat. It loses a race if another writer
 //     takes the number of its batch.
 package connector

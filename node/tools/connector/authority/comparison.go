@@ -203,7 +203,8 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 	return nil
 }
 
-// recordEmptiness gives an empty table a pass of its own, which the mass-change limit holds.
+// recordEmptiness records that the table has become empty, or has rows again. Becoming empty counts as a pass even if
+// no row changes, so that the mass-change limit can hold it.
 func (a *Authority) recordEmptiness(isEmpty bool) {
 	switch wasEmpty := a.store.EmptiedPass != 0; {
 	case isEmpty == wasEmpty:

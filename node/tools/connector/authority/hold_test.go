@@ -117,7 +117,7 @@ func TestHoldsOfASource(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			n := newOffline(t)
 			n.info.Interval = 60
-			n.store.Sources = state.Sources{Source: n.shared.SourceName, Instance: 1, Highest: c.highest}
+			n.store.Sources = state.Sources{Source: n.shared.SourceName, Instance: 1, HighestInstance: c.highest}
 			n.table.comparison = &storedComparison{info: n.info}
 			var got limit.Hold
 			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {

@@ -15,8 +15,8 @@ import (
 // know them all, and two must never share a name: the heartbeats of one would hide that the other
 // stopped.
 
-// registerSource claims the source's name, and makes it known to the cluster. It returns what a
-// person must confirm before the first heartbeat, or nil.
+// registerSource claims the source's name, and announces it and any other source that the cluster has forgotten. If a
+// person must confirm the name first, it only returns that hold.
 func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err error) {
 	if a.info.Interval == 0 { // without heartbeats, the name of the source does not matter
 		return nil, nil
@@ -31,12 +31,8 @@ func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err erro
 		}
 	}
 
-	clusterInstance := profile.HighestSourceInstance(a.shared.SourceName)
-	if clusterInstance > a.store.Highest {
-		a.store.Highest = clusterInstance
-		if err := a.store.SaveRecord(); err != nil {
-			return nil, err
-		}
+	if err := a.saveHighestInstance(&profile); err != nil {
+		return nil, err
 	}
 
 	if hold := a.newChecker().Source(a.shared.SourceName, &profile); hold != nil {
@@ -47,10 +43,8 @@ func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err erro
 		return nil, err
 	}
 
-	// Other connectors must not vouch for this table while it is loaded or held.
-	isUnannounced := clusterInstance < a.store.Instance
-	if isAboutToSend && !a.shared.IsDryRun && isUnannounced {
-		if profile, err = a.announceSource(ctx, a.shared.SourceName, a.store.Instance); err != nil {
+	if isAboutToSend {
+		if profile, err = a.announceClaim(ctx, profile); err != nil {
 			return nil, err
 		}
 	}
@@ -58,12 +52,35 @@ func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err erro
 	return nil, a.announceMissingSources(ctx, profile)
 }
 
+// saveHighestInstance stores the source's instance in profile, if it is the highest so far.
+func (a *Authority) saveHighestInstance(profile *api.AuthorityProfile) error {
+	instance := profile.HighestSourceInstance(a.shared.SourceName)
+	if instance <= a.store.HighestInstance {
+		return nil
+	}
+
+	a.store.HighestInstance = instance
+	return a.store.SaveRecord()
+}
+
+// announceClaim announces this directory's instance unless profile shows it already, and returns the latest profile.
+// From then on, the heartbeats of other connectors cannot keep the authority current while this table is still being
+// loaded or held.
+func (a *Authority) announceClaim(ctx context.Context, profile api.AuthorityProfile) (api.AuthorityProfile, error) {
+	isAnnounced := profile.HighestSourceInstance(a.shared.SourceName) >= a.store.Instance
+	if isAnnounced || a.shared.IsDryRun {
+		return profile, nil
+	}
+
+	return a.announceSource(ctx, a.shared.SourceName, a.store.Instance)
+}
+
 // claimSource chooses a new instance if the directory is new, is taking its source back, or is in a
 // different location. A directory in a different location may be a copy whose original is still in
 // use.
 func (a *Authority) claimSource() error {
 	s := a.store
-	if s.Location == a.shared.Location && s.Instance >= s.Highest {
+	if s.Location == a.shared.Location && s.Instance >= s.HighestInstance {
 		return nil
 	}
 
@@ -72,7 +89,7 @@ func (a *Authority) claimSource() error {
 
 	// The new instance must be above all earlier ones. Those that a restored cluster has forgotten are unknown, but
 	// they are below the present time.
-	s.Instance = max(uint64(time.Now().UnixMicro()), s.Highest+1, s.Instance+1)
+	s.Instance = max(uint64(time.Now().UnixMicro()), s.HighestInstance+1, s.Instance+1)
 
 	// The instance is stored before it is announced. Otherwise, after a crash, the connector would
 	// mistake its own announcement for that of another directory.

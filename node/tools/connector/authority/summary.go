@@ -119,7 +119,8 @@ func (a *Authority) countLicences() (api.SourceSummary, error) {
 			heldCount++
 		}
 
-		// The lower problems are flaws of the rows themselves, which the census has already, and missing rows.
+		// Problems are ordered. Those before ProblemFinal are flaws, which the census has counted already, and missing
+		// rows, which it does not have.
 		isAboutLog := problem >= rules.ProblemFinal
 		if isAboutLog && !v.LetsPass(r, now) {
 			census.Block(r, problem, now)

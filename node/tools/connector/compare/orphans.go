@@ -40,9 +40,8 @@ func (f *orphanFinder) close() {
 	f.candidates.Close()
 }
 
-// visitRow must be called with each row of the table or the store, in the order of their keys. It adds to the
-// candidates the log's keys before r, and r itself if it is a stored orphan. Otherwise it adds the subjects of r
-// under the newer subject keys, so that their events are not taken for orphans.
+// visitRow must be called with each row of the table or the store, in the order of their keys. The keys that the log
+// has before r have no row, so they become candidates. So does r if it is a stored orphan.
 func (f *orphanFinder) visitRow(r *rules.Row) error {
 	if err := f.advanceLog(&r.Key); err != nil {
 		return err
@@ -52,6 +51,12 @@ func (f *orphanFinder) visitRow(r *rules.Row) error {
 		return f.candidates.Add(r)
 	}
 
+	return f.addNewerSubjects(r)
+}
+
+// addNewerSubjects records that r accounts for its subjects under the newer subject keys. The log has their events
+// under other keys than that of r, so they would be taken for orphans.
+func (f *orphanFinder) addNewerSubjects(r *rules.Row) error {
 	if len(f.view.SubjectKeys) < 2 || !f.view.HasEvents() {
 		return nil
 	}
@@ -74,10 +79,8 @@ func (f *orphanFinder) visitRow(r *rules.Row) error {
 func (f *orphanFinder) advanceLog(nextRowKey *rules.RowKey) error {
 	var prevKey rules.RowKey
 	for ; f.log.IsValid(); f.log.Next() {
-		key := f.log.Key()
-		if key.Kind().HasFileSubject() {
-			key = rules.NewRowKey(statuslog.KindFile, key.Subject())
-		} else if key.Kind() != statuslog.KindCredential {
+		key, belongsToRow := rowKeyOfEvent(f.log.Key())
+		if !belongsToRow {
 			continue
 		}
 
@@ -97,6 +100,16 @@ func (f *orphanFinder) advanceLog(nextRowKey *rules.RowKey) error {
 	}
 
 	return nil
+}
+
+// rowKeyOfEvent returns the key of the row that would account for an event, and reports whether any row could. A
+// file's affirmations and statuses all belong to its one row. Keys sort by their subjects, so the order is kept.
+func rowKeyOfEvent(eventKey rules.RowKey) (_ rules.RowKey, belongsToRow bool) {
+	if eventKey.Kind().HasFileSubject() {
+		return rules.NewRowKey(statuslog.KindFile, eventKey.Subject()), true
+	}
+
+	return eventKey, eventKey.Kind() == statuslog.KindCredential
 }
 
 // finish calls emit with the row of each orphan that needs attention, and with a row that is not

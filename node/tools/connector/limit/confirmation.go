@@ -94,7 +94,7 @@ func (c *Checker) Source(name string, profile *api.AuthorityProfile) *Hold {
 	s := c.Store
 	hold := &Hold{Rows: c.Counts.Rows}
 	switch isNewDirectory := s.Source == ""; {
-	case !isNewDirectory && s.Highest > s.Instance: // a different directory has claimed the name since this one
+	case !isNewDirectory && s.HighestInstance > s.Instance: // a different directory has claimed the name since this one
 		hold.TakenOver = true
 		hold.Replaces = true
 	case isNewDirectory && profile.HasSource(name):

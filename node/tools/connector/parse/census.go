@@ -91,15 +91,17 @@ func (c Census) Summary() api.SourceSummary {
 	return summary
 }
 
-// Merge counts the source rows that give the parsed rows of one key as a single licence. It returns one of those
-// rows, or nil if none has been counted by its type.
+// Merge takes the parsed rows of one key, which are about the same licence. If several have been counted by their
+// type, it takes all but the first out of the census. It returns the first, or nil if there is none.
 func (c Census) Merge(group []rules.Row, now trust.Time) (counted *rules.Row) {
 	for _, r := range group {
-		switch {
-		case !isCountedByType(&r, now):
-		case counted == nil:
+		if !isCountedByType(&r, now) {
+			continue
+		}
+
+		if counted == nil {
 			counted = &r
-		default: // the first has counted the licence already
+		} else {
 			c.remove(&r)
 		}
 	}

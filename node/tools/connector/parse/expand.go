@@ -104,7 +104,7 @@ func (p *parser) awaitsEnrolment(file *sealedFile) (bool, error) {
 // file up by that identifier, whatever the row calls the licence. So the source row is expanded as if it had no
 // file: under its own name if it has one, and under id if that is different.
 func (p *parser) expandIdentifiedFile(sourceRow *source.Row, id string, visit func(rules.Row) error) error {
-	visit, err := p.withStops(sourceRow, visit)
+	visit, err := p.withStops(sourceRow, visit) // an officer may have acted against the licence's other name
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,8 @@ func (p *parser) emitLicenceRows(
 // fillRangeRow makes r the row about one range of a file. As for an identifier, the row's key is
 // the subject under the oldest subject key.
 func (p *parser) fillRangeRow(file *sealedFile, digest trust.Digest, licenceRow, r *rules.Row) {
-	if licenceRow.Key.Kind() == statuslog.KindCredential {
+	hasLicence := licenceRow.Key.Kind() == statuslog.KindCredential
+	if hasLicence { // link the file to it
 		r.LicenceSubjects = licenceRow.AllSubjects()
 		r.UsesLicenceKey = licenceRow.UsesLicenceKey
 		r.ReplacedKeySubject = licenceRow.ReplacedKeySubject

@@ -150,25 +150,29 @@ func (p *parser) readRangesOrIdentifier(content string) (_ signedranges.File, id
 	var unlistedSigner *certs.Certificate
 	noteSigner := func(certificates []*certs.Certificate) { unlistedSigner = certificates[0] }
 	file, err := p.authority.Files.OnUnlistedSigner(noteSigner).Read(content)
-	if unlistedSigner != nil && errors.Is(err, signedranges.ErrNotSealedByAuthority) {
+	switch {
+	case unlistedSigner != nil && errors.Is(err, signedranges.ErrNotSealedByAuthority):
 		return file, "", unlistedSignerError{err, unlistedSigner}
+	case errors.Is(err, signedranges.ErrHasIdentifier):
+		id, err := p.readIdentifier(content)
+		return signedranges.File{}, id, err
 	}
 
-	if !errors.Is(err, signedranges.ErrHasIdentifier) {
-		return file, "", err
-	}
+	return file, "", err
+}
 
-	// The file is known by its identifier, so its ranges are of no use.
+// readIdentifier returns the identifier in a file that the authority has sealed.
+func (p *parser) readIdentifier(content string) (string, error) {
 	cred, _, err := p.authority.Files.ReadIssued(content)
 	if err != nil {
-		return signedranges.File{}, "", err
+		return "", err
 	}
 
-	if cred.SealedDocument == nil { // ReadIssued does not check a code
-		return signedranges.File{}, "", signedranges.ErrNotSealedByAuthority
+	if cred.SealedDocument == nil { // the content is the text of a QR code, whose signature has not been checked
+		return "", signedranges.ErrNotSealedByAuthority
 	}
 
-	return signedranges.File{}, cred.Identifier, nil
+	return cred.Identifier, nil
 }
 
 // readFileString returns at most size bytes of a file. It ignores errors, because what was read

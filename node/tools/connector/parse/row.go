@@ -70,11 +70,12 @@ func (p *parser) parse(
 		p.parseTimes(sourceRow, &r)
 	}
 
-	if r.Key.Kind() != statuslog.KindCredential && !p.wouldNodeAccept(r) {
+	isFileOrUnnamed := r.Key.Kind() != statuslog.KindCredential
+	if isFileOrUnnamed && !p.wouldNodeAccept(r) { // the node would refuse the whole batch
 		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
 	}
 
-	if r.Flaw.LeavesStatusUnknown() {
+	if r.Flaw.LeavesStatusUnknown() { // the licence must not pass, but must not be ended for good either
 		r.Status = statuslog.StatusOther
 		r.EffectiveAt = 0
 		r.Reason = ""
@@ -203,13 +204,15 @@ func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 		}
 	}
 
+	// An identifier that breaks the standard, or has an unknown issuer, may be mistyped. It is still used if a
+	// licence could carry it.
 	isIrregular := !isParsed || (namesOtherAuthority && licence.IsStandard())
 	switch {
 	case !isParsed && identifier.Check(identifier.VerbatimPrefix+bareName) != nil:
 		return trust.Subject{}, nil
 	case !isParsed && isPrintedNumber(r.Name): // a revocation under it would reach no credential
 		return trust.Subject{}, nil
-	case isIrregular && !isVerbatim: // a real licence may carry it
+	case isIrregular && !isVerbatim: // with the prefix, the authority says that the identifier is right
 		r.Flaw = rules.ProblemOddIdentifier
 	}
 
@@ -222,8 +225,8 @@ func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 }
 
 // setSubjects returns the subject of r.Name under the oldest subject key. If there are several keys, it also sets
-// r.Subjects, starting with the one that a first event must use: the oldest for a type that is issued as a code, and
-// otherwise the current one.
+// r.Subjects, starting with the one that a first event must use: the oldest for a type that is issued as a QR code,
+// and otherwise the current one.
 func (p *parser) setSubjects(r *rules.Row, isIssuedAsCode bool) trust.Subject {
 	if len(p.subjectKeys) == 1 {
 		return p.subjectKeys[0].Subject(r.Name)

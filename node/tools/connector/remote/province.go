@@ -16,7 +16,7 @@ import (
 // A Province is what all authorities share under one trust list. Its exported fields do not change.
 type Province struct {
 	SubjectKeys []*statuslog.SubjectKey // the current key first
-	// CodeTypes holds the types that any anchor of the province may issue as codes. It only selects
+	// CodeTypes holds the types that any anchor of the province may issue as QR codes. It only selects
 	// among subject keys, so it is empty unless there are several.
 	CodeTypes map[string]bool
 
@@ -73,6 +73,7 @@ func (n *Node) LatestTrustList() trust.Digest {
 	return trust.Digest{}
 }
 
+// fetchCodeTypes returns, for the code of each type in the province, whether that type is issued as a QR code.
 func (n *Node) fetchCodeTypes(ctx context.Context, province trust.Province) (map[string]bool, error) {
 	listed, err := callWithRetry(ctx, n, func() (api.ListedTypes, error) {
 		return n.Client.ListedTypes(ctx, province)

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/state"
 )
 
-// RecordHold logs the hold and records its code so that Confirm accepts it. Earlier codes stay
-// valid: each covers only the rows that were held when it was shown. It does nothing in a dry run, or if the code
+// RecordHold logs the hold and records its code so that Confirm accepts it. The maxHeldCodes before it stay
+// valid: each covers only the rows that were held when it was shown. It writes nothing in a dry run, or if the code
 // has been recorded already.
 func (f *Folder) RecordHold(hold *limit.Hold) error {
 	path := filepath.Join(f.dir, heldCodesFile)

@@ -79,21 +79,10 @@ func (s *Sender) Pending(ctx context.Context, round *Round) (Receipt, error) {
 	for r := range v.Rows(state.TablePending) {
 		round.OnRow()
 		rowCount++
-		it := s.newItem(r, round)
-		switch {
-		case it.isHeld:
-			s.holdItem(&it, round)
-		case defersListings && v.MayWait(r, &it.decision, round.Now):
-			o.deferListing(&it)
-		case !round.CanVouch:
-			restrictions := v.Restrictions(r, &it.decision, round.Now)
-			it.isIncomplete = len(restrictions) < len(it.decision.Events)
-			it.decision.Events = restrictions
-		}
-
+		it := o.prepareItem(r, round, defersListings)
 		if it.staysPending() {
 			remainingCount++
-			if it.decision.Events == nil {
+			if it.decision.Events == nil { // there is nothing to send or to store
 				continue
 			}
 		}
@@ -118,6 +107,23 @@ func (s *Sender) Pending(ctx context.Context, round *Round) (Receipt, error) {
 	}
 
 	return o.receipt, o.writes.Commit(false)
+}
+
+// prepareItem returns the item of a pending row, with only the events that may be sent now.
+func (o *outbox) prepareItem(r *rules.Row, round *Round, defersListings bool) item {
+	it := o.newItem(r, round)
+	switch {
+	case it.isHeld:
+		o.holdItem(&it, round)
+	case defersListings && round.View.MayWait(r, &it.decision, round.Now):
+		o.deferListing(&it)
+	case !round.CanVouch: // only what restricts a licence is sent, and the row stays pending for the rest
+		restrictions := round.View.Restrictions(r, &it.decision, round.Now)
+		it.isIncomplete = len(restrictions) < len(it.decision.Events)
+		it.decision.Events = restrictions
+	}
+
+	return it
 }
 
 // newItem decides which events a pending row needs, and whether it must wait for a person. Orphans wait for a

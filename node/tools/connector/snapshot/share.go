@@ -47,7 +47,7 @@ func (s Share) Visit(ctx context.Context, visit func(*source.Row) error) error {
 	return nil
 }
 
-// visitRows calls visit with each row that is encoded in data.
+// visitRows calls visit with each row that is encoded in data. The Row is reused.
 func visitRows(ctx context.Context, data []byte, visit func(*source.Row) error) error {
 	decoder := sourceRowDecoder{data: data, text: string(data)}
 	var row source.Row

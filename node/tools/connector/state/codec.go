@@ -57,7 +57,8 @@ func trailingBoolFields(r *rules.Row) [3]*bool {
 	return [...]*bool{new(bool), new(bool), &r.IsStopped}
 }
 
-// trailingNumbers returns the numbers of the trailer, as differences from their usual values.
+// trailingNumbers returns the numbers of the trailer. Most rows can omit them, because all are 0. That is why
+// ExpiryChangedAt is stored as its difference from StatusChangedAt.
 func trailingNumbers(r *rules.Row) [3]int64 {
 	return [...]int64{int64(r.PreviousStatus), r.ExpiryChangedAt - r.StatusChangedAt, r.ExpiryHighWaterMark}
 }
@@ -68,23 +69,7 @@ func stringFields(r *rules.Row) [3]*string { return [...]*string{&r.Name, &r.Rea
 func appendRow(b []byte, r *rules.Row) []byte {
 	b = append(b, r.Key[:]...)
 
-	flags := int64(r.Version) << versionShift
-	flags |= int64(len(r.LicenceSubjects)) << licenceSubjectCountShift
-	flags |= int64(len(r.VersionSubjects)) << versionSubjectCountShift
-	for i, flag := range boolFields(r) {
-		if *flag {
-			flags |= 1 << i
-		}
-	}
-
-	if !r.ReplacedKeySubject.IsZero() {
-		flags |= hasReplacedKeyFlag
-	}
-
-	if r.RangeDigest != (trust.Digest{}) {
-		flags |= hasRangeDigestFlag
-	}
-
+	flags := packFlags(r)
 	for _, n := range [...]int64{
 		flags, int64(r.Status), int64(r.Flaw),
 		int64(r.EffectiveAt), int64(r.ExpiresAt), r.StatusChangedAt, r.HighWaterMark,
@@ -110,6 +95,28 @@ func appendRow(b []byte, r *rules.Row) []byte {
 	}
 
 	return appendTrailer(b, r)
+}
+
+// packFlags returns the first varint of an encoded row: its flags, its version and two counts of subjects.
+func packFlags(r *rules.Row) int64 {
+	flags := int64(r.Version) << versionShift
+	flags |= int64(len(r.LicenceSubjects)) << licenceSubjectCountShift
+	flags |= int64(len(r.VersionSubjects)) << versionSubjectCountShift
+	for i, flag := range boolFields(r) {
+		if *flag {
+			flags |= 1 << i
+		}
+	}
+
+	if !r.ReplacedKeySubject.IsZero() {
+		flags |= hasReplacedKeyFlag
+	}
+
+	if r.RangeDigest != (trust.Digest{}) {
+		flags |= hasRangeDigestFlag
+	}
+
+	return flags
 }
 
 // appendTrailer appends a byte of flags and then varints. It leaves out the varints if they are all zero,

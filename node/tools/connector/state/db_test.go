@@ -145,11 +145,12 @@ func TestSorter(t *testing.T) {
 
 // The members of the stored record must keep their names, whatever the fields are called.
 func TestRecordReadsStoredNames(t *testing.T) {
-	const stored = `{"Rows":1,"Emptied":2,"Cleared":3,"Checked":4,"Adverse":5,"Held":6,"HeldLifts":7,"HeldFlaws":8}`
+	const stored = `{"Rows":1,"Emptied":2,"Cleared":3,"Checked":4,"Adverse":5,"Held":6,"HeldLifts":7,"HeldFlaws":8,
+		"Highest":9}`
 	var got Record
 	trusttest.Must(0, json.Unmarshal([]byte(stored), &got))
 
-	want := Record{AcceptedRows: 1, EmptiedPass: 2, ChangeBudget: ChangeBudget{
+	want := Record{AcceptedRows: 1, EmptiedPass: 2, Sources: Sources{HighestInstance: 9}, ChangeBudget: ChangeBudget{
 		ClearedPass: 3, CompletePass: 4, ChargedPass: 5, HeldAdversePass: 6, HeldLiftsPass: 7, HeldFlawsPass: 8,
 	}}
 	if !reflect.DeepEqual(got, want) {

@@ -59,8 +59,9 @@ type Sources struct {
 	Generation       uint64   // the heartbeat generation at that time
 
 	Instance uint64 // the instance in this directory's heartbeats; see statuslog.Heartbeat
-	Highest  uint64 // the highest instance that the cluster has shown for the source; a restored cluster may forget it
-	Location string // where the directory was when it chose Instance
+	// HighestInstance is the highest that the cluster has shown for the source. A restored cluster may forget it.
+	HighestInstance uint64 `json:"Highest"`
+	Location        string // where the directory was when it chose Instance
 }
 
 // A Store is one authority's part of the database.

@@ -75,7 +75,8 @@ func (g *Group) Start(kind Kind, work func(*Job)) {
 	g.jobs.Go(func() { g.run(kind, work) })
 }
 
-// StartBefore is like Start, but gives up and reports false when ctx is done.
+// StartBefore is like Start, but gives up and reports false if ctx is done while it waits. If a worker is free, the
+// work may start even after that.
 func (g *Group) StartBefore(ctx context.Context, kind Kind, work func(*Job)) (hasStarted bool) {
 	select {
 	case g.pools.semaphores[kind] <- struct{}{}:
