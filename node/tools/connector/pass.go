@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 )
 
-// pass polls, and then starts a comparison in the background if one is due. Its results are those of poll.
-func (c *Connector) pass(ctx context.Context, wait waitFunc) (hasSkipped bool, err error) {
+// pollAndCompareIfDue polls, and then starts a comparison in the background if one is due. Its results are those of
+// poll.
+func (c *Connector) pollAndCompareIfDue(ctx context.Context, wait waitFunc) (hasSkipped bool, err error) {
 	hasSkipped, err = c.poll(ctx, wait)
 	if c.isComparisonDue(err != nil) {
 		c.startComparison(ctx, wait)
@@ -96,7 +97,7 @@ func (c *Connector) completePass(ctx context.Context) (hasSkipped bool, _ error)
 
 	if !c.mustWaitForComparison() {
 		c.waitUntilIdle()
-		return c.pass(ctx, waitForAll)
+		return c.pollAndCompareIfDue(ctx, waitForAll)
 	}
 
 	c.cancelComparison()

@@ -44,12 +44,11 @@ func (c *Connector) serve(ctx context.Context) error {
 // A service is the state of Run.
 type service struct {
 	*Connector
-	wait       waitFunc
-	log        *serviceLog
-	hasStarted bool // the result of the first comparison is known
+	wait waitFunc
+	log  *serviceLog
 }
 
-// run returns when ctx is done, or with an error that ends the service.
+// run starts the first comparison, and then makes passes until ctx is done or an error ends the service.
 func (s *service) run(ctx context.Context) error {
 	firstComparisonFinished := s.startComparison(ctx, s.wait)
 	s.goroutines.Go(func() {
@@ -61,6 +60,7 @@ func (s *service) run(ctx context.Context) error {
 
 	for ctx.Err() == nil {
 		startedAt := time.Now()
+		hadCompared := s.hasCompared()
 		err := s.makePass(ctx)
 		if ctx.Err() != nil {
 			break
@@ -71,13 +71,12 @@ func (s *service) run(ctx context.Context) error {
 			s.cfg.OnOutcome(outcome, err)
 		}
 
-		isFirstResult := !s.hasStarted && s.lastComparison != nil
+		isFirstResult := s.hasCompared() && !hadCompared
 		if endsService(err, isFirstResult) {
 			return err
 		}
 
-		s.hasStarted = s.lastComparison != nil
-		if s.hasStarted {
+		if s.hasCompared() { // until then, a pass has no result
 			s.log.recordPass(s.table.members(), &outcome, err)
 		}
 
@@ -91,16 +90,20 @@ func (s *service) run(ctx context.Context) error {
 	return nil
 }
 
-// makePass makes one pass, and returns the failure of the table or of all authorities, or nil.
+// hasCompared reports whether a pass has collected the result of the first comparison.
+func (s *service) hasCompared() bool { return s.lastComparison != nil }
+
+// makePass makes one pass, and collects a comparison that has ended. It returns the failure of the table or of all
+// authorities, or nil.
 func (s *service) makePass(ctx context.Context) error {
 	s.collectComparison()
-	isPollUseless := s.lastComparison == nil || !s.canAnyPoll()
-	_, pollErr := s.pass(ctx, s.wait)
+	dependsOnComparison := !s.hasCompared() || !s.canAnyPoll()
+	_, pollErr := s.pollAndCompareIfDue(ctx, s.wait)
+	if run := s.runningComparison; run != nil && dependsOnComparison {
+		if !s.table.isShared() { // a store never waits, because some of its authorities may be ready for polls
+			<-run.done
+		}
 
-	// Without a poll, only a comparison gives the pass a result. The wait of a single authority ignores the timeout,
-	// and that of a store ends at once.
-	if run := s.runningComparison; run != nil && isPollUseless {
-		s.wait(run.done, 0)
 		s.collectComparison()
 	}
 

@@ -53,7 +53,7 @@ func (c *Connector) sendSummaries(ctx context.Context) (areAllSent bool) {
 	}
 
 	c.areSummariesFailing = firstErr != nil
-	return firstErr == nil
+	return firstErr == nil && ctx.Err() == nil
 }
 
 // keepSendingSummaries calls sendSummaries until ctx is done.

@@ -102,7 +102,7 @@ func (c Census) Merge(group []rules.Row, now trust.Time) (counted *rules.Row) {
 		if counted == nil {
 			counted = &r
 		} else {
-			c.remove(&r)
+			c.decrementType(&r)
 		}
 	}
 
@@ -116,7 +116,8 @@ func (c Census) Block(r *rules.Row, problem rules.Problem, now trust.Time) {
 		return
 	}
 
-	if wasCounted := c.remove(r); wasCounted {
+	isDecremented := c.decrementType(r)
+	if isDecremented {
 		c.problems[problem]++
 	}
 }
@@ -131,8 +132,9 @@ func isCountedByType(r *rules.Row, now trust.Time) bool {
 	return (isLicence || isBareFile) && isInForce
 }
 
-// remove takes one licence from the type of r. It reports false if there is none, because a poll has added r since.
-func (c Census) remove(r *rules.Row) (wasCounted bool) {
+// decrementType subtracts one from the count for the type of r, and reports whether it could. The count may be zero if
+// a poll has stored r after the comparison that took the census.
+func (c Census) decrementType(r *rules.Row) (ok bool) {
 	count := c.types[typeOf(r)]
 	if count == nil || *count == 0 {
 		return false

@@ -75,13 +75,17 @@ func (p *parser) emitFileRows(
 
 // parseUnusableFile returns the row that reports a file without a signed range.
 func (p *parser) parseUnusableFile(sourceRow *source.Row, file *sealedFile) (rules.Row, error) {
-	return p.parse(sourceRow, func(sourceRow *source.Row, r *rules.Row) (err error) {
+	setKeyAndName := func(_ *source.Row, r *rules.Row) error {
 		r.Name = file.name
 		r.Flaw = file.flaw
 		markUnnamed(r, sourceRow)
-		r.HasLinkedFile, err = p.awaitsEnrolment(file) // in an unnamed row, it means that the signer is not enrolled
+
+		awaitsEnrolment, err := p.awaitsEnrolment(file)
+		r.SetUnlistedSigner(awaitsEnrolment)
 		return err
-	})
+	}
+
+	return p.parse(sourceRow, setKeyAndName)
 }
 
 // awaitsEnrolment reports whether a file cannot pass until its signer is enrolled and the authority

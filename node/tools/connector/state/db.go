@@ -98,6 +98,7 @@ func (db *DB) Copy() (*DB, error) {
 
 	dbCopy, err := open(dir, db.failure)
 	if err != nil {
+		_ = os.RemoveAll(dir) // otherwise the next start removes it
 		return nil, err
 	}
 
