@@ -17,9 +17,9 @@ const (
 	summaryRetryDelay = time.Minute
 )
 
-// sendSummaries sends the summaries that the authorities have queued, and reports whether all have arrived. The
-// others stay queued. It gives up once the node fails, and only logs that. Calls must not run concurrently.
-func (c *Connector) sendSummaries(ctx context.Context) (areAllSent bool) {
+// sendSummaries sends the summaries that the authorities have queued, and reports false if a request has failed.
+// Unsent summaries stay queued. It gives up once the node fails, and only logs that. Calls must not run concurrently.
+func (c *Connector) sendSummaries(ctx context.Context) (ok bool) {
 	sweepCtx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 
@@ -53,15 +53,15 @@ func (c *Connector) sendSummaries(ctx context.Context) (areAllSent bool) {
 	}
 
 	c.areSummariesFailing = firstErr != nil
-	return firstErr == nil && ctx.Err() == nil
+	return firstErr == nil
 }
 
 // keepSendingSummaries calls sendSummaries until ctx is done.
 func (c *Connector) keepSendingSummaries(ctx context.Context) {
 	pause := c.cfg.PollInterval
 	for delay.Sleep(ctx, pause) == nil {
-		areAllSent := c.sendSummaries(ctx)
-		if areAllSent {
+		ok := c.sendSummaries(ctx)
+		if ok {
 			pause = c.cfg.PollInterval
 		} else {
 			pause = summaryRetryDelay

@@ -18,7 +18,7 @@ import (
 // registerSource claims the source's name, and announces it and any other source that the cluster has forgotten. If a
 // person must confirm the name first, it only returns that hold.
 func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err error) {
-	if a.info.Interval == 0 { // without heartbeats, the name of the source does not matter
+	if a.info.Interval == 0 { // an announcement is a heartbeat, and so needs an interval
 		return nil, nil
 	}
 
@@ -52,7 +52,7 @@ func (a *Authority) registerSource(ctx context.Context) (_ *limit.Hold, err erro
 	return nil, a.announceMissingSources(ctx, profile)
 }
 
-// saveHighestInstance stores the source's instance in profile, if it is the highest so far.
+// saveHighestInstance stores the instance that profile shows for the source, if that is the highest so far.
 func (a *Authority) saveHighestInstance(profile *api.AuthorityProfile) error {
 	instance := profile.HighestSourceInstance(a.shared.SourceName)
 	if instance <= a.store.HighestInstance {

@@ -54,8 +54,8 @@ func (f *orphanFinder) visitRow(r *rules.Row) error {
 	return f.addNewerSubjects(r)
 }
 
-// addNewerSubjects records that r accounts for its subjects under the newer subject keys. The log has their events
-// under other keys than that of r, so they would be taken for orphans.
+// addNewerSubjects records that r accounts for its subjects under the newer subject keys. Their events are not
+// under r.Key, so they would otherwise be taken for orphans.
 func (f *orphanFinder) addNewerSubjects(r *rules.Row) error {
 	if len(f.view.SubjectKeys) < 2 || !f.view.HasEvents() {
 		return nil

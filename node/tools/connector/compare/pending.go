@@ -196,7 +196,7 @@ func (w *pendingWriter) inherit(r *rules.Row, stored storedVersions) (next rules
 }
 
 // hasUnknownHoldMark reports whether the log has a hold mark for r, although r is unchanged and this state directory
-// has reconciled it. The mark then comes from a different directory.
+// has reconciled it.
 func (w *pendingWriter) hasUnknownHoldMark(r *rules.Row, stored storedVersions) bool {
 	isOldAndReconciled := stored.pending == nil && r.FirstSeenPass != w.pass
 	return isOldAndReconciled && w.view.Decide(r, w.now).Effect.NeedsConfirmation

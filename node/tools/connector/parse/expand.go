@@ -22,8 +22,12 @@ func (p *parser) expandRow(sourceRow *source.Row, file *sealedFile, visit func(r
 	}
 
 	licenceRow, err := p.emitLicenceRows(sourceRow, file != nil, visit)
-	if err != nil || file == nil {
+	if err != nil {
 		return err
+	}
+
+	if file == nil {
+		return nil
 	}
 
 	return p.emitFileRows(sourceRow, file, &licenceRow, visit)
@@ -181,8 +185,8 @@ func (p *parser) emitLicenceRows(
 // fillRangeRow makes r the row about one range of a file. As for an identifier, the row's key is
 // the subject under the oldest subject key.
 func (p *parser) fillRangeRow(file *sealedFile, digest trust.Digest, licenceRow, r *rules.Row) {
-	hasLicence := licenceRow.Key.Kind() == statuslog.KindCredential
-	if hasLicence { // link the file to it
+	isLinkedToLicence := licenceRow.Key.Kind() == statuslog.KindCredential
+	if isLinkedToLicence {
 		r.LicenceSubjects = licenceRow.AllSubjects()
 		r.UsesLicenceKey = licenceRow.UsesLicenceKey
 		r.ReplacedKeySubject = licenceRow.ReplacedKeySubject

@@ -155,8 +155,9 @@ func (p *parser) setKeyAndName(sourceRow *source.Row, r *rules.Row) error {
 	return nil
 }
 
-// markUnnamed makes r a row that names no licence, and so appears only in the report. Its name is cut short, or is its
-// line if it has none. Its key is a digest of that name and the status, so that equal rows share a line of the report.
+// markUnnamed makes r a row that names no licence, and so appears only in the report. A long name is truncated, and
+// an empty one is replaced by the line number. The key is a digest of the name and the status, so that equal rows
+// share a line of the report.
 func markUnnamed(r *rules.Row, sourceRow *source.Row) {
 	r.Name = fmt.Sprintf("%.256s", r.Name)
 	if r.Name == "" && sourceRow.Line > 0 {

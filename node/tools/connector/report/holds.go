@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/state"
 )
 
-// RecordHold logs the hold and records its code so that Confirm accepts it. The maxHeldCodes before it stay
+// RecordHold logs the hold and records its code so that Confirm accepts it. Up to maxHeldCodes earlier codes stay
 // valid: each covers only the rows that were held when it was shown. It writes nothing in a dry run, or if the code
 // has been recorded already.
 func (f *Folder) RecordHold(hold *limit.Hold) error {

@@ -59,7 +59,8 @@ type Sources struct {
 	Generation       uint64   // the heartbeat generation at that time
 
 	Instance uint64 // the instance in this directory's heartbeats; see statuslog.Heartbeat
-	// HighestInstance is the highest that the cluster has shown for the source. A restored cluster may forget it.
+	// HighestInstance is the highest instance that the cluster has shown for the source. A restored cluster may
+	// forget it.
 	HighestInstance uint64 `json:"Highest"`
 	Location        string // where the directory was when it chose Instance
 }
