@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -77,6 +78,7 @@ func (h *storeHistory) run() {
 		h.misfileRow, h.misfileRow, h.deleteRow, h.garbleStatus,
 		h.toggleToken, h.toggleProfile, h.toggleRoute, h.confirmHolds, h.changeComparisonTime, h.awaitComparison,
 		h.interruptNode, h.interruptDatabase, h.restartConnector, h.publishList, h.addManyRows,
+		h.killConnector, h.killAfterMemo,
 	}
 	for range stepsPerStoreHistory {
 		operations[h.random.IntN(len(operations))]()
@@ -279,9 +281,40 @@ func (h *storeHistory) interrupt(name string, isDown *bool) {
 func (h *storeHistory) restartConnector() {
 	h.record("the connector restarts")
 	h.stop()
+	h.startAgain()
+}
+
+func (h *storeHistory) startAgain() {
 	h.outcome = connector.PassOutcome{}
 	h.start()
 	h.sleep(h.comparisonTime + 3*time.Second)
+}
+
+// killConnector restarts the connector from the files as they are while it runs. They lack the last writes without sync.
+func (h *storeHistory) killConnector() {
+	h.record("the connector is killed")
+	image := h.dir + "-image"
+	h.change(func() { check(os.CopyFS(image, os.DirFS(h.dir))) })
+	h.stop()
+	check(os.RemoveAll(h.dir))
+	check(os.Rename(image, h.dir))
+	h.startAgain()
+}
+
+// killAfterMemo stops the connector when a comparison has stored its memo, but not the changes that it has found.
+func (h *storeHistory) killAfterMemo() {
+	h.changeStatusSilently()
+	h.waitForComparison()
+	h.record("the connector stops between a memo and its result")
+	h.change(func() { h.onCompared = h.cancelService })
+	h.sleep(h.comparisonTime + time.Second)
+	h.stop()
+	h.change(func() {
+		h.onCompared = nil
+		h.runErr = nil
+	})
+
+	h.startAgain()
 }
 
 func (h *storeHistory) publishList() {

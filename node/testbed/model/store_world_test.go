@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/node/tools/connector/compare"
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -151,6 +152,8 @@ type storeWorld struct {
 	dir string
 
 	stopConnector func() // nil while the connector is not running
+	cancelService func() // does not wait
+	auditor       auditor
 
 	mu         sync.Mutex // guards the remaining fields, and serializes the requests
 	registry   *directRegistry
@@ -178,6 +181,7 @@ type storeWorld struct {
 	events           map[string][]statuslog.Event // by authority
 	heartbeats       map[string][]statuslog.Heartbeat
 	onHeartbeat      func(statuslog.Heartbeat) // called with mu held
+	onCompared       func()                    // called with mu held, when a comparison has stored its memo but not yet its result
 	outcome          connector.PassOutcome
 	passErr, runErr  error
 }
@@ -211,6 +215,9 @@ func inStore(t *testing.T, test func(*storeWorld)) {
 		defer w.stop()
 
 		test(w)
+		if _, err := w.auditor.take(); err != nil {
+			t.Error(err)
+		}
 	})
 }
 
@@ -412,6 +419,15 @@ func (w *storeWorld) openConnector() *connector.Connector {
 
 		return slices.Clone(w.profiles), nil
 	}
+	cfg.OnAudit = func(audit compare.Audit) {
+		w.auditor.add(audit)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+
+		if w.onCompared != nil {
+			w.onCompared()
+		}
+	}
 	cfg.OnOutcome = func(outcome connector.PassOutcome, err error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -435,6 +451,7 @@ func (w *storeWorld) start() {
 	c := w.openConnector()
 	ctx, cancel := context.WithCancel(w.t.Context())
 	w.serviceCtx = ctx
+	w.cancelService = cancel
 
 	var service sync.WaitGroup
 	service.Go(func() {

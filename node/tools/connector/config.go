@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/tools/connector/compare"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/trust"
@@ -64,6 +65,10 @@ type Config struct {
 	// DryRun makes the connector send nothing and leave its state unchanged; the report lists the
 	// events instead. It is meant for a single call of RunPass.
 	DryRun bool
+
+	// OnAudit is for tests, and must be safe for concurrent use. If it is set, each comparison is repeated without
+	// skipping any row.
+	OnAudit func(compare.Audit)
 }
 
 // The defaults of Config.

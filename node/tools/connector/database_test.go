@@ -5,8 +5,8 @@ package connector_test
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -401,23 +401,18 @@ func testBadQueries(o *office) {
 // Dropping a table waits for every transaction that has read it.
 func testStatementEndsBeforeParsing(o *office) {
 	o.insertValidRows(100, 5000)
-	o.database.CreateTemp = func() (*os.File, error) { return os.CreateTemp(o.cfg.StateDir, connector.TempPrefix) }
-	db := must(source.NewDatabase(o.database))
-	defer db.Close()
-
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	rowCount := 0
-	_, err := db.Read(ctx, time.Time{}, func(*source.Row) error {
-		rowCount++
-		if rowCount > 1 {
-			return nil
+	dropTable := sync.OnceValue(func() error { return o.db.Exec(ctx, "DROP TABLE "+o.table) })
+	o.cfg.Progress.OnRead = func(parsedCount, _ uint64) {
+		if parsedCount > 0 {
+			must(0, dropTable())
 		}
-
-		return o.db.Exec(ctx, "DROP TABLE "+o.table)
-	})
-	if err != nil || rowCount != 5000 {
-		o.Errorf("Read() = %v after %d rows, want 5000 rows", err, rowCount)
+	}
+	o.database.Query = "SELECT id AS identifier, zt AS status FROM " + o.table // so that no poll follows
+	o.cfg.DryRun = true
+	if outcome, err := o.runPass(); err != nil || outcome.Rows != 5000 {
+		o.Errorf("RunPass() = %v after %d rows, want 5000 rows", err, outcome.Rows)
 	}
 }

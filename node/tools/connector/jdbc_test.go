@@ -24,7 +24,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
-	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -268,15 +267,13 @@ func testFrozenReader(o *office) {
 // assertReaderIsReplaced sends a signal to the reader in the middle of a result. That pass must fail with wantErr
 // and send no heartbeat, and a later pass must succeed.
 func (o *office) assertReaderIsReplaced(signal syscall.Signal, wantErr string) {
-	o.insertValidRows(100, 5000) // more than the spool and the pipe can buffer
+	o.insertValidRows(100, 5000) // more than the pipe can buffer
 	o.updateStatus("吊销", "n = 0")
-	var hasFailed atomic.Bool
-	o.database.CreateTemp = func() (*os.File, error) { // a read calls this after its first rows
-		if !hasFailed.Load() {
+	var hasSignalled atomic.Bool
+	o.cfg.Progress.OnRead = func(uint64, uint64) { // a read calls this with its first row
+		if !hasSignalled.Swap(true) {
 			must(0, syscall.Kill(o.findReaders()[0], signal))
 		}
-
-		return os.CreateTemp(o.cfg.StateDir, connector.TempPrefix)
 	}
 
 	c, closeConnector := o.openConnector()
@@ -292,7 +289,6 @@ func (o *office) assertReaderIsReplaced(signal syscall.Signal, wantErr string) {
 		o.Error("an issuer heartbeat after a part of the table")
 	}
 
-	hasFailed.Store(true)
 	o.waitFor("another reader has read the table", func() bool {
 		_, err := c.RunPass(o.Context())
 		return err == nil
@@ -520,7 +516,6 @@ func BenchmarkJDBCComparison(b *testing.B) {
 	db := servers.StartForTest(b, servers.StartPostgreSQLWithJDBC)
 	o := startWorld(b, config.Rate{}, noSecondOfficer).newJDBCOffice(b, db, readerJar, rowCount)
 	o.database.Query = "SELECT id AS identifier, zt AS status, DATE '2099-12-31' AS expires, changed FROM " + o.table
-	o.database.CreateTemp = func() (*os.File, error) { return os.CreateTemp(b.TempDir(), connector.TempPrefix) }
 	compare := func(address string) (seconds float64) {
 		o.database.Address = address
 		startedAt := time.Now()

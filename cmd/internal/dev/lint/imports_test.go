@@ -52,7 +52,7 @@ const connectorDir = "node/tools/connector"
 // share. "" stands for the connector itself. A package imports only those before it, even in tests.
 var connectorOrder = []string{
 	"rules", "spill", "state", "remote", "workers",
-	"source", "snapshot", "parse", "compare", "limit", "report", "send",
+	"source", "snapshot", "memo", "parse", "compare", "limit", "report", "send",
 	"authority", "", "samples",
 }
 

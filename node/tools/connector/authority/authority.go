@@ -15,12 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tools/connector/compare"
 	"github.com/hutong-project/hutong/node/tools/connector/limit"
 	"github.com/hutong-project/hutong/node/tools/connector/parse"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
 	"github.com/hutong-project/hutong/node/tools/connector/report"
 	"github.com/hutong-project/hutong/node/tools/connector/send"
-	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/connector/state"
 	"github.com/hutong-project/hutong/node/tools/connector/workers"
@@ -57,6 +57,8 @@ type Shared struct {
 
 	// OnParsed is called with the number of further rows that a comparison has parsed.
 	OnParsed func(count int)
+	// OnAudit is as in compare.Config.
+	OnAudit func(compare.Audit)
 	// TrackSending returns the function to call for each pending row of a round. countRows returns their number.
 	TrackSending func(countRows func() int) (onRow func())
 
@@ -177,17 +179,9 @@ func (a *Authority) post(j *workers.Job, step func(*workers.Job)) {
 	})
 }
 
-// parseShare parses the authority's rows of a snapshot. It needs no ownership. The caller must close the rows.
-func (a *Authority) parseShare(
-	ctx context.Context,
-	info *remote.Authority,
-	share snapshot.Share,
-) (*parse.Result, error) {
-	if share.Err != nil {
-		return nil, share.Err
-	}
-
-	cfg := parse.Config{
+// parseConfig returns the settings for parsing the authority's rows, without progress. It needs no ownership.
+func (a *Authority) parseConfig(info *remote.Authority) parse.Config {
+	return parse.Config{
 		Authority:   info,
 		Store:       a.store,
 		SourceName:  a.shared.SourceName,
@@ -196,9 +190,4 @@ func (a *Authority) parseShare(
 		IsListed:    a.shared.IsListed,
 		OnParsed:    func(int) {},
 	}
-	if share.IsWholeTable() {
-		cfg.OnParsed = a.shared.OnParsed
-	}
-
-	return parse.Share(ctx, cfg, share)
 }

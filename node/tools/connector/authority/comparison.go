@@ -7,7 +7,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/tools/connector/compare"
 	"github.com/hutong-project/hutong/node/tools/connector/limit"
-	"github.com/hutong-project/hutong/node/tools/connector/parse"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
@@ -29,7 +28,6 @@ type Comparison struct {
 	// The results of Compare.
 	share       snapshot.Share
 	signs       limit.Signs
-	read        *parse.Result // without its rows
 	differences *compare.Differences
 	err         error
 }
@@ -112,13 +110,15 @@ func (c *Comparison) Kind(share snapshot.Share) workers.Kind {
 func (c *Comparison) Compare(ctx context.Context, share snapshot.Share, signs limit.Signs) {
 	c.share = share
 	c.signs = signs
-	if c.read, c.err = c.Authority.parseShare(ctx, c.info, share); c.err != nil {
+	if share.Err != nil {
+		c.err = share.Err
 		return
 	}
 
-	c.differences, c.err = compare.Table(ctx, c.Authority.store, c.read, c.basis)
-	c.read.Rows.Close()
-	c.read.Rows = nil
+	a := c.Authority
+	cfg := compare.Config{Parse: a.parseConfig(c.info), Share: share, Basis: c.basis, OnAudit: a.shared.OnAudit}
+	cfg.Parse.OnParsed = a.shared.OnParsed
+	c.differences, c.err = compare.Table(ctx, cfg)
 }
 
 // Finish stores the differences. The authority then sends its changes and its heartbeat, unless a poll must
@@ -131,9 +131,7 @@ func (c *Comparison) Finish(ctx context.Context, j *workers.Job) {
 			c.differences.Rows.Close()
 		}
 
-		// c lives as long as the slowest authority needs.
-		c.read = nil
-		c.differences = nil
+		c.differences = nil // c lives as long as the slowest authority needs
 
 		a.publishStatus() // an authority that is no longer comparing must not seem to need a comparison
 		a.isComparing.Store(false)
@@ -176,10 +174,11 @@ func (a *Authority) finishComparison(ctx context.Context, j *workers.Job, c *Com
 
 // storeComparison makes the result of a comparison the basis of what the authority sends.
 func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
+	read := c.differences.Read
 	a.table.comparison = nil // until the whole result is stored
 	if a.store.IsFirstLoad() {
-		if err := c.read.CheckStatusWords(); err != nil {
-			a.summarizeRefusedLoad(c.read.Census)
+		if err := read.CheckStatusWords(); err != nil {
+			a.summarizeRefusedLoad(read.Census)
 			return err
 		}
 	}
@@ -195,8 +194,8 @@ func (a *Authority) storeComparison(ctx context.Context, c *Comparison) error {
 		return err
 	}
 
-	a.recordEmptiness(c.read.Counts.Rows == 0)
-	a.sender.RestartBacklog(c.differences.HasBacklog)
+	a.recordEmptiness(read.Counts.Rows == 0)
+	a.sender.RestartBacklog(c.differences.BacklogCount > 0)
 	a.turns.err = nil
 	a.agenda.needsSummary = true
 	a.table.recordComparison(c)

@@ -32,6 +32,7 @@ func newHeldRevocations(t *testing.T) *offlineAuthority {
 // again, and writes nothing to disk.
 func TestUnchangedTableWritesNothingDuringHold(t *testing.T) {
 	n := newHeldRevocations(t)
+	n.assertDatedSync("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]") // updates the memo
 	bytesBefore := n.shared.DB.BytesWritten()
 	n.assertDatedSync("abc,revoked,,2020-01-02 defg,valid", "[held] [unconfirmed]")
 	if written := n.shared.DB.BytesWritten() - bytesBefore; written != 0 {

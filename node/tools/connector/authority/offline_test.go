@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tools/connector/compare"
 	"github.com/hutong-project/hutong/node/tools/connector/limit"
 	"github.com/hutong-project/hutong/node/tools/connector/parse"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
@@ -101,6 +102,11 @@ func newOffline(t *testing.T) *offlineAuthority {
 		FailureLog:     log,
 		OnParsed:       func(int) {},
 		TrackSending:   func(func() int) func() { return func() {} },
+		OnAudit: func(audit compare.Audit) {
+			if audit.Got != audit.Want {
+				t.Errorf("a comparison that skips rows finds\n%s\nwant\n%s", audit.Got, audit.Want)
+			}
+		},
 	}, ""))
 	n.Connect([]string{"token"})
 	n.info = newInfo(1)
@@ -138,7 +144,7 @@ func (n *offlineAuthority) readShare(since time.Time) snapshot.Share {
 
 // readSource parses all rows of the source.
 func (n *offlineAuthority) readSource() (*parse.Result, error) {
-	return n.parseShare(n.t.Context(), n.info, n.readShare(time.Time{}))
+	return parse.Share(n.t.Context(), n.parseConfig(n.info), n.readShare(time.Time{}))
 }
 
 // inJob calls work on a worker for polls, and returns the kind of the worker that it has in the end.

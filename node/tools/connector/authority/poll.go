@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/node/tools/connector/compare"
+	"github.com/hutong-project/hutong/node/tools/connector/parse"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/workers"
@@ -121,7 +122,11 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 		j.MoveTo(workers.FilePolls)
 	}
 
-	changes, err := a.parseShare(ctx, a.info, share)
+	if share.Err != nil {
+		return share.Err
+	}
+
+	changes, err := parse.Share(ctx, a.parseConfig(a.info), share)
 	if err != nil {
 		return err
 	}

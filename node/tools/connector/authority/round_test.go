@@ -307,13 +307,8 @@ func TestSourcesThatAreRefused(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			n := newOffline(t)
 			n.source = source.File{Content: strings.NewReader(test.rows)}
-			in, err := n.readSource()
-			if !errors.Is(err, test.want) {
-				t.Errorf("readSource(%q) = %v, want %v", test.rows, err, test.want)
-			}
-
-			if err == nil {
-				in.Rows.Close()
+			if err := n.refreshTableCopy(); !errors.Is(err, test.want) {
+				t.Errorf("comparing %q = %v, want %v", test.rows, err, test.want)
 			}
 		})
 	}

@@ -61,22 +61,23 @@ func (t *tableCopy) canSend() bool { return t.storedID >= t.minIDToSend }
 
 // recordComparison records that the rows of c have been stored.
 func (t *tableCopy) recordComparison(c *Comparison) {
+	read := c.differences.Read
 	t.comparison = &storedComparison{
-		ReadResult:  c.read.ReadResult,
+		ReadResult:  read.ReadResult,
 		info:        c.info,
-		counts:      c.read.Counts,
-		census:      c.read.Census.Pack(),
+		counts:      read.Counts,
+		census:      read.Census.Pack(),
 		orphanCount: c.differences.OrphanCount,
 		signs:       c.signs,
 	}
 	t.comparisonErr = nil
 	t.misnamedCount = 0
 	t.storedID = c.share.ID
-	t.latestChangeAt = c.read.LatestChangeAt
+	t.latestChangeAt = read.LatestChangeAt
 
 	// The rows are older than those of the polls since the comparison started, and may have replaced them.
 	// So those polls must be repeated.
-	t.cursor = nextReadSince(c.read.AsOf, c.read.LatestChangeAt)
+	t.cursor = nextReadSince(read.AsOf, read.LatestChangeAt)
 	if !c.cursor.IsZero() && c.cursor.Before(t.cursor) {
 		t.cursor = c.cursor
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tools/connector/memo"
 	"github.com/hutong-project/hutong/node/tools/connector/parse"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
@@ -37,7 +38,13 @@ func readOf(t *testing.T, store *state.Store, rows ...rules.Row) *parse.Result {
 }
 
 func compareAndStore(t *testing.T, store *state.Store, basis Basis, rows ...rules.Row) {
-	differences := trusttest.Must(Table(t.Context(), store, readOf(t, store, rows...), basis))
+	v := store.NewView()
+	defer v.Close()
+
+	m := memo.NewEmpty(memo.Config{Store: store, View: v, Now: trust.TimeOf(time.Now())})
+	defer m.Close()
+
+	differences := trusttest.Must(compareParsed(t.Context(), m, readOf(t, store, rows...), basis))
 	defer differences.Rows.Close()
 
 	trusttest.Must(0, StoreDifferences(t.Context(), store, differences, ignoreDrops))

@@ -2,8 +2,10 @@ package compare
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/tools/connector/memo"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/state"
 	"github.com/hutong-project/hutong/trust"
@@ -21,9 +23,10 @@ import (
 // An orphanFinder finds the orphans during a comparison. It walks the copy of the log alongside the
 // rows, which are in the same order, so its memory does not grow with either.
 type orphanFinder struct {
-	view        *state.View
-	now         trust.Time
-	isConfirmed bool // see state.Record.OrphansConfirmed
+	memo        *memo.Memo
+	view        *state.View // that of the memo
+	now         trust.Time  // that of the memo
+	isConfirmed bool        // see state.Record.OrphansConfirmed
 	log         *state.LogScanner
 
 	// candidates has a missing row for each key that has no row of the table. It also has a row that
@@ -31,8 +34,15 @@ type orphanFinder struct {
 	candidates *state.Sorter
 }
 
-func newOrphanFinder(v *state.View, candidates *state.Sorter, isConfirmed bool, now trust.Time) *orphanFinder {
-	return &orphanFinder{view: v, now: now, isConfirmed: isConfirmed, log: v.ScanLog(), candidates: candidates}
+func newOrphanFinder(m *memo.Memo, scope state.Scope, isConfirmed bool) *orphanFinder {
+	return &orphanFinder{
+		memo:        m,
+		view:        m.View,
+		now:         m.Now,
+		isConfirmed: isConfirmed,
+		log:         m.View.ScanLog(scope),
+		candidates:  m.Store.NewSorter(),
+	}
 }
 
 func (f *orphanFinder) close() {
@@ -66,6 +76,7 @@ func (f *orphanFinder) addNewerSubjects(r *rules.Row) error {
 			continue
 		}
 
+		f.memo.Trace.AddSubject(subject)
 		if err := f.candidates.Add(&rules.Row{Key: rules.NewRowKey(r.Key.Kind(), subject)}); err != nil {
 			return err
 		}
@@ -129,11 +140,13 @@ func (f *orphanFinder) finish(ctx context.Context, emit func(*rules.Row) error) 
 			validCount++
 		}
 
-		if change == nil {
+		if change == nil { // time alone makes no orphan, so the key needs no record
+			f.memo.Trace.Reset()
 			continue
 		}
 
-		if err := emit(change); err != nil {
+		f.memo.Trace.Unsettle() // the change may never be stored
+		if err := errors.Join(emit(change), f.memo.RecordKey(change, memo.Tally{})); err != nil {
 			return 0, err
 		}
 	}

@@ -21,7 +21,7 @@ type DropFunc func([]*rules.Row) error
 // If it stores any, it starts a new pass; see state.Record.Pass.
 func StoreDifferences(ctx context.Context, store *state.Store, d *Differences, onDrop DropFunc) error {
 	return storeRows(ctx, store, d.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
-		r.SetReadTime(d.asOf.UnixMicro())
+		r.SetReadTime(d.Read.AsOf.UnixMicro())
 		stored := w.lookup(r.Key)
 		prev := stored.latest()
 		wasFoundByPoll := r.IsOrphan && prev != nil && !prev.IsOrphan

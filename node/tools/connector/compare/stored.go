@@ -33,10 +33,10 @@ func (c *rowCursor) skip(key rules.RowKey) {
 	}
 }
 
-func newStoredRows(v *state.View) *storedRows {
+func newStoredRows(v *state.View, scope state.Scope) *storedRows {
 	return &storedRows{
-		pending:    newRowCursor(v.Rows(state.TablePending)),
-		reconciled: newRowCursor(v.Rows(state.TableReconciled)),
+		pending:    newRowCursor(v.RowsIn(state.TablePending, scope)),
+		reconciled: newRowCursor(v.RowsIn(state.TableReconciled, scope)),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"unique"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/connector/memo"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -91,33 +92,40 @@ func (c Census) Summary() api.SourceSummary {
 	return summary
 }
 
-// Merge takes the parsed rows of one key, which are about the same licence. If several have been counted by their
-// type, it takes all but the first out of the census. It returns the first, or nil if there is none.
-func (c Census) Merge(group []rules.Row, now trust.Time) (counted *rules.Row) {
-	for _, r := range group {
-		if !isCountedByType(&r, now) {
-			continue
-		}
-
-		if counted == nil {
-			counted = &r
-		} else {
-			c.decrementType(&r)
+// Merge is rules.MergeRows for the parsed rows of one key, which are about the same licence. The census has counted
+// each of their source rows, so Merge corrects it to count the licence once, and returns that correction.
+func (c Census) Merge(group []rules.Row, now trust.Time) (merged rules.Row, correction memo.Tally) {
+	countedRows := 0
+	for i := range group {
+		if isCountedByType(&group[i], now) {
+			countedRows++
+			correction.TypeCode = typeOf(&group[i])
 		}
 	}
 
-	return counted
+	merged = rules.MergeRows(group)
+	switch {
+	case merged.Flaw == rules.ProblemTwice && countedRows > 0:
+		correction.TypeCount = -countedRows
+		correction.Problem = rules.ProblemTwice
+		c.problems[rules.ProblemTwice]++
+	case countedRows > 1:
+		correction.TypeCount = 1 - countedRows
+	default:
+		return merged, memo.Tally{}
+	}
+
+	c.addType(correction.TypeCode, correction.TypeCount)
+	return merged, correction
 }
 
-// Block records a problem that only the other rows or the log can show. It does nothing unless r, a row as it was
-// parsed, stands for a source row that has been counted by its type.
+// Block records a problem that only the log can show. It does nothing unless r, a row as it was parsed, stands for a
+// source row that has been counted by its type.
 func (c Census) Block(r *rules.Row, problem rules.Problem, now trust.Time) {
-	if !isCountedByType(r, now) {
-		return
-	}
-
-	isDecremented := c.decrementType(r)
-	if isDecremented {
+	count := c.types[typeOf(r)]
+	isInCensus := count != nil && *count > 0 // a poll may have stored r after the comparison that took the census
+	if isInCensus && isCountedByType(r, now) {
+		*count--
 		c.problems[problem]++
 	}
 }
@@ -132,26 +140,8 @@ func isCountedByType(r *rules.Row, now trust.Time) bool {
 	return (isLicence || isBareFile) && isInForce
 }
 
-// decrementType subtracts one from the count for the type of r, and reports whether it could. The count may be zero if
-// a poll has stored r after the comparison that took the census.
-func (c Census) decrementType(r *rules.Row) (ok bool) {
-	count := c.types[typeOf(r)]
-	if count == nil || *count == 0 {
-		return false
-	}
-
-	*count--
-	return true
-}
-
-// add counts one source row, by its problem if it has one, and otherwise by its type.
-func (c Census) add(entry *censusEntry) {
-	if entry.problem != 0 {
-		c.problems[entry.problem]++
-		return
-	}
-
-	code := entry.typeCode
+// addType adds to the number of licences of a type.
+func (c Census) addType(code string, count int) {
 	if c.types[code] == nil && len(c.types) >= maxCensusTypes {
 		code = ""
 	}
@@ -160,7 +150,7 @@ func (c Census) add(entry *censusEntry) {
 		c.types[strings.Clone(code)] = new(0) // code may point into a large buffer
 	}
 
-	*c.types[code]++
+	*c.types[code] += count
 }
 
 // A censusEntry is what the rows of one source row have in common.

@@ -49,6 +49,11 @@ func namesFile(sourceRow *source.Row) bool {
 	return sourceRow.Fields[source.ColumnPath] != "" || sourceRow.Fields[source.ColumnDigest] != ""
 }
 
+// namesPath reports whether the file of a row must be read from the disk.
+func namesPath(sourceRow *source.Row) bool {
+	return sourceRow.Fields[source.ColumnPath] != "" && sourceRow.Fields[source.ColumnDigest] == ""
+}
+
 // readSealedFile reads the sealed file of a row. A digest takes precedence over a path, because it
 // cannot change. A file that cannot be used is not an error, and has a flaw instead. Calls may run concurrently.
 func (p *parser) readSealedFile(sourceRow *source.Row) (f sealedFile, err error) {

@@ -7,15 +7,15 @@ package parse
 import (
 	"context"
 	"errors"
-	"runtime"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tools/connector/memo"
 	"github.com/hutong-project/hutong/node/tools/connector/remote"
-	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/connector/state"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Config holds what the meaning of a row depends on.
@@ -50,47 +50,53 @@ type Result struct {
 	unmappedWords, tableWords source.UnmappedWords // see snapshot.Snapshot for the latter
 }
 
-// Share parses an authority's rows of a snapshot that has no error. The caller must close the rows. Calls may run
-// concurrently, even for one authority.
+// Share parses all of an authority's rows in a poll, which must have no error. The caller must close the rows. Calls
+// may run concurrently, even for one authority.
 func Share(ctx context.Context, cfg Config, share snapshot.Share) (*Result, error) {
-	p := newParser(ctx, cfg)
-	logView := cfg.Store.NewView()
-	if logView.HasEvents() {
-		p.logView = logView
+	view := cfg.Store.NewView()
+	trace := memo.NewTrace(0) // nobody reads it
+	c := newCollector(ctx, cfg, share, view, trace)
+	c.onRowDone = func(uint64, memo.Tally) error {
+		trace.Reset()
+		return nil
 	}
 
-	c := &collector{
-		parser:   p,
-		onParsed: cfg.OnParsed,
-		result: &Result{
-			ReadResult:     share.ReadResult,
-			Rows:           cfg.Store.NewSorter(),
-			LatestChangeAt: share.LatestChangeAt,
-			Census:         newCensus(),
-			unmappedWords:  source.UnmappedWords{},
-			tableWords:     share.UnmappedWords,
-		},
-	}
-	prefetcher := filePrefetcher{parser: p, emit: c.add, maxQueued: 4 * runtime.GOMAXPROCS(0)}
-	err := share.Visit(ctx, prefetcher.add)
-	err = prefetcher.finish(err)
-	err = errors.Join(err, logView.Close())
+	return c.finish(errors.Join(c.addAll(ctx, share.Visit), view.Close()))
+}
 
-	hasOnlyPrintedNumbers := share.RowCount > 0 && !c.hasUsableName
-	if err == nil && hasOnlyPrintedNumbers && share.IsWholeTable() { // a poll has too few rows to tell
+// Changed parses those rows of a comparison that m cannot skip. The counts and the census cover the skipped rows too.
+// The caller must close the rows.
+func Changed(ctx context.Context, cfg Config, m *memo.Memo) (*Result, error) {
+	c := newCollector(ctx, cfg, m.Share, m.View, m.Trace)
+	c.onRowDone = m.RecordRow
+	err := m.ParseChanged(ctx, func(visitRows memo.Visitor) error { return c.addAll(ctx, visitRows) })
+	c.addSkipped(m.Skipped())
+
+	hasOnlyPrintedNumbers := m.Share.RowCount > 0 && !c.hasUsableName // a poll has too few rows to tell
+	if err == nil && hasOnlyPrintedNumbers {
 		err = source.ErrOnlyPrintedNumbers
 	}
 
-	if err != nil {
-		c.result.Rows.Close()
-		return nil, err
-	}
-
-	c.reportProgress()
-	return c.result, nil
+	return c.finish(err)
 }
 
-func newParser(ctx context.Context, cfg Config) *parser {
+// Terms spells out the settings on which the result for a source row depends; see memo.Config.
+func (cfg *Config) Terms() string {
+	var codeTypes []string
+	for code, isIssuedAsCode := range cfg.Authority.Shared.CodeTypes {
+		if isIssuedAsCode {
+			codeTypes = append(codeTypes, code)
+		}
+	}
+
+	slices.Sort(codeTypes)
+	epoch := time.Unix(0, 0).In(cfg.Zone) // a fixed zone's name need not show its offset
+	return fmt.Sprintln(cfg.Authority.Authority, cfg.Authority.Shared.SubjectKeys, codeTypes,
+		cfg.SourceName, cfg.StatusWords, cfg.Zone, epoch)
+}
+
+// newParser returns a parser without logView and isListed.
+func newParser(cfg Config) *parser {
 	return &parser{
 		authority:   cfg.Authority,
 		subjectKeys: cfg.Authority.Shared.SubjectKeys,
@@ -99,78 +105,5 @@ func newParser(ctx context.Context, cfg Config) *parser {
 		zone:        cfg.Zone,
 		now:         time.Now(),
 		store:       cfg.Store,
-		isListed:    func(code string) (bool, error) { return cfg.IsListed(ctx, code) },
 	}
-}
-
-// A collector adds the source rows of one share to its Result.
-type collector struct {
-	parser        *parser
-	result        *Result
-	hasUsableName bool // some row has a file, or something other than a printed number
-
-	onParsed     func(count int)
-	reportedRows int
-}
-
-// rowsPerReport is the number of rows without a file between two reports of progress.
-const rowsPerReport = 1024
-
-// add parses a source row, adds the resulting rows to the result, and counts it. file is nil if the row names none.
-func (c *collector) add(sourceRow *source.Row, file *sealedFile) error {
-	counts := &c.result.Counts
-	if counts.Rows%rowsPerReport == 0 || file != nil { // a large share takes minutes, so the time must be renewed too
-		c.parser.now = time.Now()
-		c.reportProgress()
-	}
-
-	counts.Rows++
-	identifierCell := sourceRow.Fields[source.ColumnIdentifier]
-	c.hasUsableName = c.hasUsableName || file != nil || !isPrintedNumber(identifierCell)
-
-	hasIdentifier := identifierCell != "" || (file != nil && file.identifier != "")
-	before := *counts // one source row may expand to several rows, but counts once
-	var entry censusEntry
-	err := c.parser.expandRow(sourceRow, file, func(r rules.Row) error {
-		c.parser.addToEntry(&entry, &r)
-		if r.NamesValidLicence() {
-			counts.Valid = before.Valid + 1
-		}
-
-		if hasIdentifier && r.IsUndatedLicence() {
-			counts.Undated = before.Undated + 1
-		}
-
-		if r.HasEmptyName {
-			counts.EmptyNames++
-		}
-
-		changedAt := min(r.StatusChangedAt, c.parser.now.UnixMicro()) // the source's clock may be ahead
-		c.result.LatestChangeAt = max(c.result.LatestChangeAt, changedAt)
-		return c.result.Rows.Add(&r)
-	})
-
-	c.countStatus(sourceRow, &entry)
-	return err
-}
-
-// countStatus records the status word of a source row if it is not mapped, and adds the row to the census if its
-// licence may be in force.
-func (c *collector) countStatus(sourceRow *source.Row, entry *censusEntry) {
-	// A row without a name may be a total or a signature below the table, for which --map would not help.
-	status, isKnownStatus := c.parser.statusWords.Parse(sourceRow.Fields[source.ColumnStatus])
-	if !isKnownStatus && entry.hasName {
-		c.result.unmappedWords.Add(sourceRow)
-	}
-
-	// A licence whose status is unreadable is turned away too, unless it has expired.
-	mayBeValid := status == statuslog.StatusValid || (entry.hasName && entry.problem == rules.ProblemUnknownStatus)
-	if mayBeValid && !entry.hasExpired {
-		c.result.Census.add(entry)
-	}
-}
-
-func (c *collector) reportProgress() {
-	c.onParsed(c.result.Counts.Rows - c.reportedRows)
-	c.reportedRows = c.result.Counts.Rows
 }

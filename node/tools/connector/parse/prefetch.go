@@ -43,8 +43,7 @@ func (p *filePrefetcher) add(sourceRow *source.Row) error {
 		}
 	}
 
-	readsFromDisk := hasFile && sourceRow.Fields[source.ColumnDigest] == ""
-	if readsFromDisk {
+	if namesPath(sourceRow) {
 		go readFile()
 	} else { // a goroutine would cost more
 		readFile()

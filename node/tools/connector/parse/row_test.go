@@ -2,7 +2,6 @@ package parse
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -49,14 +48,12 @@ func newParserWithKeys(keys ...byte) *parser {
 		a.Shared.SubjectKeys = append(a.Shared.SubjectKeys, key)
 	}
 
-	p := newParser(context.Background(), Config{
+	p := newParser(Config{
 		Authority:   a,
 		StatusWords: source.StatusWords{"暂停": statuslog.StatusSuspended},
 		Zone:        trust.ChinaZone,
-		IsListed: func(_ context.Context, code string) (bool, error) {
-			return code == localAuthority || code == listedAuthority, nil
-		},
 	})
+	p.isListed = func(code string) (bool, error) { return code == localAuthority || code == listedAuthority, nil }
 	p.now = time.Unix(int64(dayOne), 0)
 	return p
 }

@@ -58,13 +58,13 @@ func (r *Row) StatedExpiry() trust.Time {
 	return r.ExpiresAt
 }
 
-// hasOutdatedExpiry reports whether the table has shown a different date that is newer than that of r.
-func (r *Row) hasOutdatedExpiry() bool { return r.ExpiryChangedAt < r.ExpiryHighWaterMark }
+// HasOutdatedExpiry reports whether the table has shown a different date that is newer than that of r.
+func (r *Row) HasOutdatedExpiry() bool { return r.ExpiryChangedAt < r.ExpiryHighWaterMark }
 
 // isRestoredExtension reports whether r would extend the date in the log by an outdated one, as after
 // a restore of the database.
 func (r *Row) isRestoredExtension(logState statuslog.State, now trust.Time) bool {
-	if !r.hasOutdatedExpiry() || logState.Expires.IsZero() {
+	if !r.HasOutdatedExpiry() || logState.Expires.IsZero() {
 		return false
 	}
 

@@ -106,7 +106,7 @@ func (r *Row) inheritExpiryTimes(prev, reconciled *Row) {
 	}
 
 	// An unrelated edit does not make the date newer, but it confirms a date that looked restored.
-	isConfirmed := prev.hasOutdatedExpiry() && !r.hasOutdatedExpiry()
+	isConfirmed := prev.HasOutdatedExpiry() && !r.HasOutdatedExpiry()
 	if !isConfirmed {
 		r.ExpiryChangedAt = prev.ExpiryChangedAt
 	}

@@ -68,7 +68,7 @@ func (v *View) needsRow(h history, logState statuslog.State, now trust.Time) boo
 	case slices.ContainsFunc(h.entries, isStatedByOtherSource):
 		return false
 	case e.Kind == statuslog.KindCredential:
-		return v.hasCoverageStarted(now) // until then, another source may still list the licence
+		return v.HasCoverageStarted(now) // until then, another source may still list the licence
 	}
 
 	// A link to an identifier makes the file follow the row of that identifier.

@@ -18,7 +18,7 @@ func (v *View) LetsPass(r *Row, now trust.Time) bool {
 	}
 
 	if !r.isFile() {
-		return h.entries != nil || !v.hasCoverageStarted(now)
+		return h.entries != nil || !v.HasCoverageStarted(now)
 	}
 
 	affirmations := v.historyOf(statuslog.KindAffirmation, r.SubjectsUnder(v.SubjectKeys)...)

@@ -64,7 +64,7 @@ func (v *View) isRestriction(r *Row, e *statuslog.Event, now trust.Time) bool {
 		return false // e would lift the status
 	case e.Kind == statuslog.KindAffirmation && logState.Entry == nil:
 		return false // the file does not pass yet
-	case logState.Entry == nil && v.hasCoverageStarted(now):
+	case logState.Entry == nil && v.HasCoverageStarted(now):
 		return false // nor does the licence; with a pin, its linked files would
 	case logState.StatedExpiry().IsZero():
 		return isExpiryDue(e.Expires, now) // a later comparison finds the date when it is due

@@ -34,9 +34,9 @@ type View struct {
 	HasSecondOfficer bool                    // the province requires a second officer
 }
 
-// hasCoverageStarted reports whether a licence passes only if it is listed. That holds from an
+// HasCoverageStarted reports whether a licence passes only if it is listed. That holds from an
 // authority's enrolment, unless its anchors have a later start.
-func (v *View) hasCoverageStarted(now trust.Time) bool {
+func (v *View) HasCoverageStarted(now trust.Time) bool {
 	return list.Coverage{PositiveSince: v.PositiveSince}.IsPositiveAt(now)
 }
 

@@ -18,11 +18,16 @@ import (
 
 // A Router says whose rows a table has. Each read needs its own.
 type Router interface {
-	// Route returns the code of the authority that a row belongs to, and whether that authority is connected.
-	Route(context.Context, *source.Row) (code string, isConnected bool, _ error)
+	// Route returns the code of the authority that a row belongs to, and whether that authority is connected. It
+	// never waits, and returns errNeedsNode for a row that only RouteWithNode can place.
+	Route(*source.Row) (code string, isConnected bool, _ error)
+	// RouteWithNode is like Route, but asks the node.
+	RouteWithNode(context.Context, *source.Row) (code string, isConnected bool, _ error)
 	// Finish is called when all rows have been read. It returns an error if the snapshot cannot be used.
 	Finish(*Snapshot) error
 }
+
+var errNeedsNode = errors.New("the row's authority depends on the trust list")
 
 var errAuthorityColumn = errors.New("the table has the column \"authority\"; connect all its authorities with --profiles, or return only one authority's rows and drop that column")
 
@@ -30,12 +35,17 @@ var errAuthorityColumn = errors.New("the table has the column \"authority\"; con
 type SingleRouter struct{}
 
 // Route implements Router.
-func (SingleRouter) Route(_ context.Context, row *source.Row) (code string, isConnected bool, _ error) {
+func (SingleRouter) Route(row *source.Row) (code string, isConnected bool, _ error) {
 	if row.HasAuthorityColumn {
 		return "", false, errAuthorityColumn
 	}
 
 	return "", true, nil
+}
+
+// RouteWithNode implements Router.
+func (r SingleRouter) RouteWithNode(_ context.Context, row *source.Row) (code string, isConnected bool, _ error) {
+	return r.Route(row)
 }
 
 // Finish implements Router.
@@ -91,9 +101,22 @@ func NewStoreRouter(cfg StoreConfig) *StoreRouter {
 }
 
 // Route implements Router.
-func (r *StoreRouter) Route(ctx context.Context, row *source.Row) (code string, isConnected bool, err error) {
+func (r *StoreRouter) Route(row *source.Row) (code string, isConnected bool, _ error) {
 	r.hasAuthorityColumn = r.hasAuthorityColumn || row.HasAuthorityColumn
-	if code, err = r.findOwner(ctx, row); err != nil {
+	return r.route(row, func(string) (bool, error) { return false, errNeedsNode })
+}
+
+// RouteWithNode implements Router.
+func (r *StoreRouter) RouteWithNode(ctx context.Context, row *source.Row) (code string, isConnected bool, _ error) {
+	return r.route(row, func(code string) (bool, error) { return r.cfg.IsListed(ctx, code) })
+}
+
+// A listCheck reports whether the trust list has an anchor for an authority.
+type listCheck func(code string) (bool, error)
+
+// route finds the owner of a row, and counts the row unless that fails.
+func (r *StoreRouter) route(row *source.Row, isListed listCheck) (code string, isConnected bool, err error) {
+	if code, err = r.findOwner(row, isListed); err != nil {
 		return "", false, err
 	}
 
@@ -139,7 +162,7 @@ func (r *StoreRouter) Finish(s *Snapshot) error {
 // status, and after a merger the column often names the successor. That holds even if the issuer is not
 // connected. Its row would be of no use to the column's authority. The column decides only if the identifier
 // cannot be parsed, or if its issuer is neither connected nor in the trust list.
-func (r *StoreRouter) findOwner(ctx context.Context, row *source.Row) (string, error) {
+func (r *StoreRouter) findOwner(row *source.Row, isListed listCheck) (string, error) {
 	column := strings.ToUpper(sheet.Compact(row.Fields[source.ColumnAuthority]))
 	cell := row.Fields[source.ColumnIdentifier]
 	if column != "" && issuerPart(cell) == column { // as in nearly every row; parsing would not change the result
@@ -155,8 +178,8 @@ func (r *StoreRouter) findOwner(ctx context.Context, row *source.Row) (string, e
 		return licence.Issuer, nil
 	}
 
-	isListed, err := r.cfg.IsListed(ctx, licence.Issuer)
-	if isListed || column == "" {
+	isIssuerListed, err := isListed(licence.Issuer)
+	if isIssuerListed || column == "" {
 		return licence.Issuer, err
 	}
 
@@ -188,13 +211,16 @@ func (r *StoreRouter) countStray(code string, isValid bool) {
 	}
 
 	count := r.strays[code]
-	count.Authority = code
+	if count.Rows == 0 {
+		count.Authority = strings.Clone(code) // code may point into a large buffer
+	}
+
 	count.Rows++
 	if isValid {
 		count.Valid++
 	}
 
-	r.strays[code] = count
+	r.strays[count.Authority] = count
 }
 
 // isSafeToQuote reports whether a cell is certainly a credit code. Some identity numbers pass for one.

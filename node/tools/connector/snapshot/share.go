@@ -2,15 +2,14 @@ package snapshot
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/connector/spill"
 )
 
-// A Share is the rows of one authority in a Snapshot.
+// A Share is the rows of one authority in a Snapshot. They are numbered from 0, in the order in which its methods
+// yield them. Calls may run concurrently.
 type Share struct {
 	*Snapshot
 	RowCount int
@@ -28,125 +27,93 @@ func (s *Snapshot) ShareOf(code string) Share {
 	return Share{Snapshot: s}
 }
 
-// Visit calls visit with each row, in the order of the table. The Row is reused. Calls may run concurrently.
+// A share's buffer starts small, because a table may have 10,000 authorities. It grows by a byte for each row,
+// because each write is a system call.
+const (
+	minBufferBytes = 4 << 10
+	maxBufferBytes = 64 << 10
+)
+
+// add saves the first fieldCount fields of a row.
+func (s *Share) add(row *source.Row, fieldCount int) error {
+	s.RowCount++
+	if row.Fields[source.ColumnPath] != "" && row.Fields[source.ColumnDigest] == "" {
+		s.HasPaths = true
+	}
+
+	s.bucket.Buffer = appendSavedRow(s.bucket.Buffer, row, fieldCount)
+	if len(s.bucket.Buffer) < min(minBufferBytes+s.RowCount, maxBufferBytes) {
+		return nil
+	}
+
+	return explainSpillError(s.spillFile.Spill(s.bucket))
+}
+
+// Visit calls visit with each row. The Row is reused.
 func (s Share) Visit(ctx context.Context, visit func(*source.Row) error) error {
+	return s.VisitSelected(ctx, func(int) bool { return true }, visit)
+}
+
+// VisitSelected is Visit for the rows whose numbers are selected. The others cost next to nothing.
+func (s Share) VisitSelected(ctx context.Context, isSelected func(int) bool, visit func(*source.Row) error) error {
+	var row source.Row
+	return s.forEachSavedRow(ctx, func(number int, saved savedRow) error {
+		if !isSelected(number) {
+			return nil
+		}
+
+		if err := ctx.Err(); err != nil { // a row with a path may take long
+			return err
+		}
+
+		if err := saved.decode(&row); err != nil {
+			return err
+		}
+
+		err := visit(&row)
+		if err != nil && row.Line > 0 {
+			return fmt.Errorf("line %d: %w", row.Line, err)
+		}
+
+		return err
+	})
+}
+
+// VisitFingerprints calls visit with the number and the source.Row.Fingerprint of each row.
+func (s Share) VisitFingerprints(ctx context.Context, visit func(number int, fingerprint uint64)) error {
+	return s.forEachSavedRow(ctx, func(number int, saved savedRow) error {
+		visit(number, saved.fingerprint())
+		return nil
+	})
+}
+
+// forEachSavedRow calls visit with each row as it is in the temporary file. visit must not retain the row.
+func (s Share) forEachSavedRow(ctx context.Context, visit func(number int, _ savedRow) error) error {
 	if s.RowCount == 0 {
 		return nil
 	}
 
+	number := 0
 	for data, err := range s.spillFile.Chunks(s.bucket) {
 		if err != nil {
 			return fmt.Errorf("the saved copy of the table is unreadable: %w", err)
 		}
 
-		if err := visitRows(ctx, data, visit); err != nil {
-			return err
-		}
-	}
-
-	return nil
-}
-
-// visitRows calls visit with each row that is encoded in data. The Row is reused.
-func visitRows(ctx context.Context, data []byte, visit func(*source.Row) error) error {
-	decoder := sourceRowDecoder{data: data, text: string(data)}
-	var row source.Row
-	for len(decoder.data) > 0 {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 
-		if !decoder.decode(&row) {
-			return errors.New("the saved copy of the table is corrupt")
-		}
-
-		if err := visit(&row); err != nil {
-			if row.Line > 0 {
-				return fmt.Errorf("line %d: %w", row.Line, err)
+		for ; len(data) > 0; number++ {
+			var saved savedRow
+			if saved, data, err = cutSavedRow(data); err != nil {
+				return err
 			}
 
-			return err
+			if err := visit(number, saved); err != nil {
+				return err
+			}
 		}
 	}
 
 	return nil
-}
-
-// savedFieldCount is the number of fields that a share keeps. The later ones are not for the authority.
-const savedFieldCount = int(source.ColumnAuthority)
-
-// The flags of an encoded source row.
-const (
-	hasChangedColumnFlag = 1 << iota
-	isMalformedFlag
-)
-
-// appendSourceRow encodes what an authority needs of a row: three varints, and the length-prefixed fields.
-func appendSourceRow(b []byte, row *source.Row) []byte {
-	var flags uint64
-	if row.HasChangedColumn {
-		flags |= hasChangedColumnFlag
-	}
-
-	if row.Malformed {
-		flags |= isMalformedFlag
-	}
-
-	b = binary.AppendUvarint(b, flags)
-	b = binary.AppendUvarint(b, uint64(row.Line))
-	b = binary.AppendUvarint(b, uint64(row.SpellingChecksum))
-	for _, field := range row.Fields[:savedFieldCount] {
-		b = append(binary.AppendUvarint(b, uint64(len(field))), field...)
-	}
-
-	return b
-}
-
-// A sourceRowDecoder reads the output of appendSourceRow.
-type sourceRowDecoder struct {
-	data      []byte
-	text      string // a copy of data, so that the fields need no allocations of their own
-	isCorrupt bool
-}
-
-// decode overwrites row with the next row. It reports false if the data is corrupt.
-func (d *sourceRowDecoder) decode(row *source.Row) bool {
-	flags := d.readUvarint()
-	row.HasChangedColumn = flags&hasChangedColumnFlag != 0
-	row.Malformed = flags&isMalformedFlag != 0
-	row.Line = int(d.readUvarint())
-	row.SpellingChecksum = uint32(d.readUvarint())
-	for i := range savedFieldCount {
-		row.Fields[i] = d.readString()
-	}
-
-	return !d.isCorrupt
-}
-
-func (d *sourceRowDecoder) readString() string {
-	size := d.readUvarint()
-	if size > uint64(len(d.text)) {
-		d.isCorrupt = true
-		return ""
-	}
-
-	text := d.text[:size]
-	d.skip(len(text))
-	return text
-}
-
-func (d *sourceRowDecoder) readUvarint() uint64 {
-	n, size := binary.Uvarint(d.data)
-	if size <= 0 {
-		d.isCorrupt = true
-		return 0
-	}
-
-	d.skip(size)
-	return n
-}
-
-func (d *sourceRowDecoder) skip(size int) {
-	d.data = d.data[size:]
-	d.text = d.text[size:]
 }

@@ -66,10 +66,11 @@ func (r *Reader) Read(ctx context.Context, since time.Time, router Router) *Snap
 // rowsPerReport is the number of rows between two calls of OnRead.
 const rowsPerReport = 1024
 
-// fill reads the source into s. It gives each row to the share that router names, unless that authority is not
-// connected.
+// fill reads the source into s. The statement runs meanwhile, so a row that router cannot place without the node is
+// put aside until the statement has ended.
 func (r *Reader) fill(ctx context.Context, s *Snapshot, router Router) (err error) {
 	latestChange := latestTime{zone: r.Zone}
+	doubtfulRows := s.newShare()
 	s.ReadResult, err = r.Source.Read(ctx, s.Since, func(row *source.Row) error {
 		if s.IsWholeTable() && s.TotalRows%rowsPerReport == 0 {
 			r.OnRead(s.TotalRows, row.TotalRows)
@@ -77,14 +78,22 @@ func (r *Reader) fill(ctx context.Context, s *Snapshot, router Router) (err erro
 
 		s.TotalRows++
 		latestChange.add(row.Fields[source.ColumnChangedAt])
-		code, isConnected, err := router.Route(ctx, row)
+		code, isConnected, err := router.Route(row)
+		if errors.Is(err, errNeedsNode) {
+			return doubtfulRows.add(row, fieldsForRouting)
+		}
+
 		if err != nil || !isConnected {
 			return err
 		}
 
-		return explainSpillError(s.add(code, row))
+		return s.add(code, row)
 	})
 	if err != nil {
+		return err
+	}
+
+	if err := s.addDoubtfulRows(ctx, doubtfulRows, router); err != nil {
 		return err
 	}
 
@@ -96,34 +105,35 @@ func (r *Reader) fill(ctx context.Context, s *Snapshot, router Router) (err erro
 	return explainSpillError(s.releaseBuffers())
 }
 
+// addDoubtfulRows routes the rows that fill has put aside.
+func (s *Snapshot) addDoubtfulRows(ctx context.Context, rows *Share, router Router) error {
+	return rows.Visit(ctx, func(row *source.Row) error {
+		code, isConnected, err := router.RouteWithNode(ctx, row)
+		if err != nil || !isConnected {
+			return err
+		}
+
+		return s.add(code, row)
+	})
+}
+
 // IsWholeTable reports whether the snapshot has all rows, and not only those that have changed.
 func (s *Snapshot) IsWholeTable() bool { return s.Since.IsZero() }
 
 // Close removes the copy of the table. Afterwards, no share can be read.
 func (s *Snapshot) Close() { s.spillFile.Close() }
 
-// shareBufferBytes is small, because a table may have 10,000 authorities.
-const shareBufferBytes = 4 << 10
+func (s *Snapshot) newShare() *Share { return &Share{Snapshot: s, bucket: new(spill.Bucket)} }
 
 // add copies a row to the share of an authority.
 func (s *Snapshot) add(code string, row *source.Row) error {
 	share := s.shares[code]
 	if share == nil {
-		share = &Share{Snapshot: s, bucket: new(spill.Bucket)}
+		share = s.newShare()
 		s.shares[strings.Clone(code)] = share // code may point into a large buffer
 	}
 
-	share.RowCount++
-	if row.Fields[source.ColumnPath] != "" && row.Fields[source.ColumnDigest] == "" {
-		share.HasPaths = true
-	}
-
-	share.bucket.Buffer = appendSourceRow(share.bucket.Buffer, row)
-	if len(share.bucket.Buffer) < shareBufferBytes {
-		return nil
-	}
-
-	return s.spillFile.Spill(share.bucket)
+	return share.add(row, fieldsForParsing)
 }
 
 // releaseBuffers moves the last rows of a large table to the file, because the snapshot lives until the

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -172,12 +173,98 @@ func TestSharesKeepTheirRows(t *testing.T) {
 func TestTruncatedSourceRowIsCorrupt(t *testing.T) {
 	var row source.Row
 	row.Fields[source.ColumnChangedAt] = "2020-01-01"
-	data := appendSourceRow(nil, &row)
+	data := appendSavedRow(nil, &row, fieldsForParsing)
 	for size := range len(data) {
-		decoder := sourceRowDecoder{data: data[:size], text: string(data[:size])}
-		if decoder.decode(&row) {
-			t.Errorf("decode() accepts %d of %d bytes", size, len(data))
+		if _, _, err := cutSavedRow(data[:size]); !errors.Is(err, errCorruptCopy) {
+			t.Errorf("cutSavedRow() of %d of %d bytes = %v, want %v", size, len(data), err, errCorruptCopy)
 		}
+	}
+
+	saved, _, _ := cutSavedRow(data)
+	for size := flagsBytes + checksumBytes; size < len(saved.content); size++ {
+		if err := (savedRow{content: saved.content[:size]}).decode(&row); !errors.Is(err, errCorruptCopy) {
+			t.Errorf("decode() of %d of %d bytes = %v, want %v", size, len(saved.content), err, errCorruptCopy)
+		}
+	}
+}
+
+func TestFingerprintCoversAllButTheLine(t *testing.T) {
+	fingerprintOf := func(row source.Row) uint64 {
+		saved, _, _ := cutSavedRow(appendSavedRow(nil, &row, fieldsForParsing))
+		return saved.fingerprint()
+	}
+
+	rows := []source.Row{{}, {Malformed: true}, {HasChangedColumn: true}, {SpellingChecksum: 1}}
+	for column := range fieldsForParsing {
+		var row source.Row
+		row.Fields[column] = "a"
+		rows = append(rows, row)
+	}
+
+	seen := map[uint64]bool{}
+	for _, row := range rows {
+		fingerprint := fingerprintOf(row)
+		if seen[fingerprint] {
+			t.Errorf("%+v has the fingerprint of a different row", row)
+		}
+
+		seen[fingerprint] = true
+		if row.Line = 1000; fingerprintOf(row) != fingerprint {
+			t.Errorf("the fingerprint of %+v depends on its line", row)
+		}
+	}
+}
+
+func TestUnwritableCopyFailsTheRead(t *testing.T) {
+	export := "handle,status\n" + strings.Repeat("1,正常\n", 1000)
+	r := Reader{
+		Source:  source.File{Content: strings.NewReader(export)},
+		TempDir: filepath.Join(t.TempDir(), "missing"),
+		OnRead:  func(int, int) {},
+	}
+	s := r.Read(t.Context(), time.Time{}, SingleRouter{})
+	defer s.Close()
+
+	if s.Err == nil || !strings.Contains(s.Err.Error(), "free space") {
+		t.Errorf("Read() = %v, want advice on the free space", s.Err)
+	}
+}
+
+// A statementSource knows whether its statement is running.
+type statementSource struct {
+	source.File
+	isRunning bool
+}
+
+func (s *statementSource) Read(
+	ctx context.Context,
+	since time.Time,
+	visit func(*source.Row) error,
+) (source.ReadResult, error) {
+	s.isRunning = true
+	defer func() { s.isRunning = false }()
+
+	return s.File.Read(ctx, since, visit)
+}
+
+func TestStatementDoesNotWaitForTheNode(t *testing.T) {
+	export := "identifier,authority,status\n" + strings.Repeat(licenceOf(withoutProfile)+","+firstCode+",正常\n", 500)
+	table := &statementSource{File: source.File{Content: strings.NewReader(export)}}
+	router := newRouter()
+	router.cfg.IsListed = func(context.Context, string) (bool, error) {
+		if table.isRunning {
+			return false, errors.New("the statement is still running")
+		}
+
+		return false, nil
+	}
+
+	r := Reader{Source: table, TempDir: t.TempDir(), OnRead: func(int, int) {}}
+	s := r.Read(t.Context(), time.Time{}, router)
+	defer s.Close()
+
+	if got := s.ShareOf(firstCode).RowCount; s.Err != nil || got != 500 || s.TotalRows != 500 {
+		t.Errorf("Read() = %v, and gives %d of %d rows to the column's authority, want 500", s.Err, got, s.TotalRows)
 	}
 }
 
@@ -213,7 +300,7 @@ func TestRouterBoundsWhatItRemembers(t *testing.T) {
 		var row source.Row
 		row.Fields[source.ColumnAuthority] = authority
 		row.Fields[source.ColumnStatus] = status
-		_, _, err := r.Route(t.Context(), &row)
+		_, _, err := r.Route(&row)
 		trusttest.Must(0, err)
 	}
 

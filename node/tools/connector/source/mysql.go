@@ -143,7 +143,7 @@ func (m *mysqlConn) runQuery(
 	scanTargets := make([]any, len(types))
 	for i, t := range types {
 		columns[i] = mysqlResultColumn(t, zone)
-		scanTargets[i] = &values[i]
+		scanTargets[i] = (*sql.RawBytes)(&values[i]) // which the driver need not copy
 	}
 
 	if err := onHeader(columns); err != nil {

@@ -1,23 +1,29 @@
 package source
 
 import (
-	"context"
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
-// A queryResult is the unparsed result of one statement.
+// A queryResult turns the result of one statement into Rows, as it arrives.
 type queryResult struct {
+	visit  func(*Row) error
 	replay replayState
 
 	isFullRead  bool // the statement has an additional last column, with the row count
 	columns     []resultColumn
 	columnOrder []Column
-	rows        spool
+	nameIndex   int // see licenceNameColumnIndex
+	rowCount    int // the rows that have arrived
 	totalRows   int // as counted by the server; 0 for an incremental read
+
+	row  Row             // is reused
+	text strings.Builder // holds the fields of the latest rows
 }
 
 func (q *queryResult) setHeader(columns []resultColumn) (err error) {
@@ -32,17 +38,58 @@ func (q *queryResult) setHeader(columns []resultColumn) (err error) {
 
 	q.columns = columns
 	q.columnOrder, err = parseHeader(header, true)
+	q.nameIndex = licenceNameColumnIndex(q.columnOrder)
+	q.row.HasChangedColumn = slices.Contains(q.columnOrder, ColumnChangedAt)
+	q.row.HasAuthorityColumn = slices.Contains(q.columnOrder, ColumnAuthority)
 	return err
 }
 
 func (q *queryResult) addRow(values [][]byte) (err error) {
-	if q.isFullRead && q.rows.rowCount == 0 {
+	if q.isFullRead && q.rowCount == 0 {
 		if q.totalRows, err = strconv.Atoi(string(values[len(q.columns)])); err != nil {
 			return errNoRowCount
 		}
 	}
 
-	return q.rows.add(values[:len(q.columns)])
+	q.rowCount++
+	if q.isFullRead && q.totalRows == 0 {
+		return nil // the only row consists of NULLs
+	}
+
+	q.row.TotalRows = q.totalRows
+	for i, column := range q.columnOrder {
+		q.row.Fields[column] = q.newField(values[i], q.columns[i].zone)
+	}
+
+	if q.nameIndex >= 0 {
+		q.row.SpellingChecksum = max(crc32.ChecksumIEEE(values[q.nameIndex]), 1)
+	}
+
+	return q.visit(&q.row)
+}
+
+// textBlockBytes is the size of the memory that the fields of neighbouring rows share.
+const textBlockBytes = 4 << 10
+
+// newField returns a value without surrounding white space, followed by the name of zone unless that is nil. An
+// allocation for each field would take longer than the rest of the read.
+func (q *queryResult) newField(value []byte, zone *time.Location) string {
+	if len(value) == 0 {
+		return ""
+	}
+
+	if q.text.Cap()-q.text.Len() < len(value) {
+		q.text.Reset() // the earlier fields keep the old block
+		q.text.Grow(textBlockBytes)
+	}
+
+	start := q.text.Len()
+	q.text.Write(bytes.TrimSpace(value))
+	if zone != nil {
+		q.text.WriteString(zone.String())
+	}
+
+	return q.text.String()[start:]
 }
 
 // checkRowCount returns an error unless a full read has as many rows as the server has counted.
@@ -50,45 +97,14 @@ func (q *queryResult) checkRowCount() error {
 	switch {
 	case !q.isFullRead:
 		return nil
-	case q.rows.rowCount == 0:
+	case q.rowCount == 0:
 		return errNoRowCount
-	case q.rows.rowCount > max(q.totalRows, 1):
+	case q.rowCount > max(q.totalRows, 1):
 		return ErrTableChanged
-	case q.rows.rowCount < q.totalRows:
+	case q.rowCount < q.totalRows:
 		return fmt.Errorf("%w: the server sent %d of %d rows; remove the row limit of the server or its proxy, such as sql_select_limit. If there is none, the table changed during the read, so turn on snapshot reads in the database",
-			ErrIncomplete, q.rows.rowCount, q.totalRows)
+			ErrIncomplete, q.rowCount, q.totalRows)
 	}
 
 	return nil
-}
-
-func (q *queryResult) visitRows(ctx context.Context, visit func(*Row) error) error {
-	if q.isFullRead && q.totalRows == 0 {
-		return nil // the only row consists of NULLs
-	}
-
-	row := Row{
-		TotalRows:          q.totalRows,
-		HasChangedColumn:   slices.Contains(q.columnOrder, ColumnChangedAt),
-		HasAuthorityColumn: slices.Contains(q.columnOrder, ColumnAuthority),
-	}
-	licenceNameIndex := licenceNameColumnIndex(q.columnOrder)
-	return q.rows.replay(func(values [][]byte) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-
-		for i, v := range values {
-			row.Fields[q.columnOrder[i]] = strings.TrimSpace(string(v))
-			if len(v) > 0 && q.columns[i].zone != nil {
-				row.Fields[q.columnOrder[i]] += q.columns[i].zone.String()
-			}
-		}
-
-		if licenceNameIndex >= 0 {
-			row.SpellingChecksum = max(crc32.ChecksumIEEE(values[licenceNameIndex]), 1)
-		}
-
-		return visit(&row)
-	})
 }

@@ -95,8 +95,15 @@ func TestPostgresEndsAbandonedStatements(t *testing.T) {
 		'SELECT repeat(''a'', 200000) FROM pg_sleep(CASE WHEN n > 3 THEN 36000 ELSE 0 END)'`))
 	cfg.Query = "SELECT busy(n) AS handle, 'valid' AS status FROM generate_series(1, 4) n"
 	cfg.Timeout = time.Minute
-	cfg.CreateTemp = func() (*os.File, error) { return nil, errors.New("no space") }
-	assertOutcome(t, cfg, source.ColumnStatus, "no space")
+	table := trusttest.Must(source.NewDatabase(cfg))
+	defer table.Close()
+
+	errNoSpace := errors.New("no space")
+	_, err := table.Read(t.Context(), time.Time{}, func(*source.Row) error { return errNoSpace })
+	if !errors.Is(err, errNoSpace) {
+		t.Errorf("Read() = %v, want %v", err, errNoSpace)
+	}
+
 	waitForStatements(t, db, 0)
 }
 

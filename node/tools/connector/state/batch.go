@@ -14,6 +14,8 @@ type Batch struct {
 	batch  *pebble.Batch
 	keyBuf []byte
 	rowBuf []byte
+
+	journalEntry []byte // the short subjects of the writes since the last commit
 }
 
 // NewBatch returns an empty Batch.
@@ -28,15 +30,18 @@ func (b *Batch) set(table Table, k, value []byte) {
 func (b *Batch) SetRow(table Table, r *rules.Row) {
 	b.rowBuf = appendRow(b.rowBuf[:0], r)
 	b.set(table, r.Key[:], b.rowBuf)
+	b.noteInJournal(r.Key)
 }
 
 // Delete removes the value under k.
 func (b *Batch) Delete(table Table, k rules.RowKey) {
 	b.keyBuf = appendKey(b.keyBuf[:0], b.store.prefix, table, k[:])
 	_ = b.batch.Delete(b.keyBuf, nil)
+	b.noteInJournal(k)
 }
 
-// Clear removes all values of a table.
+// Clear removes all values of a table. The journal does not show that, so either each value must also be deleted by
+// itself, or the journal must be broken.
 func (b *Batch) Clear(table Table) {
 	prefix := b.store.prefix
 	_ = b.batch.DeleteRange(appendKey(nil, prefix, table, nil), appendKey(nil, prefix, table+1, nil), nil)
@@ -48,6 +53,7 @@ func (b *Batch) IsEmpty() bool { return b.batch.Empty() }
 // Commit stores the writes and the Record, and starts a new batch. Without sync, a crash may
 // lose these writes and all later ones.
 func (b *Batch) Commit(sync bool) error {
+	b.addJournalEntry()
 	value, err := json.Marshal(&b.store.Record)
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ func (s *Store) StoreLogPage(page *api.AuthorityBatchPage) (outdatesComparisons 
 		// A new store has nothing to delete, and a range deletion for each of thousands would slow down every read.
 		if s.Cursor != "" {
 			w.Clear(TableLog)
+			s.breakJournal()
 		}
 
 		batchNumber = 0
@@ -101,6 +102,7 @@ func (b *Batch) PutEntry(e *statuslog.Entry) error {
 	eventKey := binary.BigEndian.AppendUint64(k[:], e.Ref.Position)
 	eventKey = binary.BigEndian.AppendUint32(eventKey, e.Ref.Index)
 	b.set(TableLog, eventKey, value)
+	b.noteInJournal(k)
 	return err
 }
 
@@ -134,27 +136,33 @@ func (v *View) History(kind statuslog.Kind, subject trust.Subject) (entries []st
 	return entries
 }
 
-// A LogScanner walks the keys of the events in a View in ascending order. A key repeats for each of its events.
+// A LogScanner walks the keys of the events in a Scope in ascending order. A key repeats for each of its events.
 type LogScanner struct {
 	view     *View
+	scope    Scope
 	iterator *pebble.Iterator
+	isValid  bool
 }
 
-// ScanLog returns a scanner at the first event. The caller must close it before the view.
-func (v *View) ScanLog() *LogScanner {
-	s := &LogScanner{view: v, iterator: v.newIterator(TableLog)}
+// ScanLog returns a scanner at the first event in a scope. The caller must close it before the view.
+func (v *View) ScanLog(scope Scope) *LogScanner {
+	s := &LogScanner{view: v, scope: scope, iterator: v.newIterator(TableLog)}
 	s.iterator.First()
+	s.isValid = v.skipToScope(s.iterator, TableLog, scope)
 	return s
 }
 
 // IsValid reports whether the scanner is at an event.
-func (s *LogScanner) IsValid() bool { return s.iterator.Valid() }
+func (s *LogScanner) IsValid() bool { return s.isValid }
 
 // Key returns the kind and the subject of the current event.
 func (s *LogScanner) Key() rules.RowKey { return s.view.rowKeyOf(s.iterator.Key()) }
 
 // Next moves to the next event.
-func (s *LogScanner) Next() { s.iterator.Next() }
+func (s *LogScanner) Next() {
+	s.iterator.Next()
+	s.isValid = s.view.skipToScope(s.iterator, TableLog, s.scope)
+}
 
 // Close releases the scanner. The view reports any error.
 func (s *LogScanner) Close() { s.view.recordError(s.iterator.Close()) }

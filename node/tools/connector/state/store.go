@@ -2,6 +2,7 @@ package state
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"sync"
@@ -23,6 +24,10 @@ const (
 	TableFiles      Table = 'f' // what was read at a path, by the digest of the path; see FileRecord
 	TableBacklog    Table = 'b' // the keys of reconciled rows that may still need their listing
 
+	tableJournal    Table = 'j' // by number; see journal.go
+	tableMemoHeader Table = 'h' // a single value
+	tableMemoBlocks Table = 'm' // by number
+
 	tableProposed Table = 'o' // only read; see migration.go
 	tableState    Table = 'z' // a single value, without a row key
 )
@@ -32,12 +37,17 @@ func appendKey(b []byte, prefix string, table Table, rowKey []byte) []byte {
 	return append(append(append(b, prefix...), byte(table)), rowKey...)
 }
 
+// numberKey returns the key of a number, in a table that has numbers in place of row keys.
+func numberKey(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
+
 // A Record is stored with every change of the database, so the two stay consistent after a crash.
 type Record struct {
 	Authority string // the province and the authority's code
 	Salt      string // makes the confirmation codes of two directories differ
 	Cursor    string // after the last page of the authority's batches
 	Number    uint64 // the number of the authority's last batch that counts
+
+	JournalNumber uint64 // see journal.go
 
 	Pass             uint64 // counts the reads that found a change
 	AcceptedRows     int    `json:"Rows"`    // the size of the last accepted table; 0 before the first load
@@ -100,6 +110,10 @@ func (db *DB) OpenStore(code, sourceName string) (*Store, error) {
 			db.failure.dir, s.Source)
 	}
 
+	if err := s.startJournal(); err != nil {
+		return nil, err
+	}
+
 	return s, s.migrate()
 }
 
@@ -113,4 +127,7 @@ func (s *Store) IsFirstLoad() bool { return s.AcceptedRows == 0 }
 func (s *Store) SaveRecord() error { return s.NewBatch().Commit(true) }
 
 // NewSorter returns an empty Sorter, which the caller must close. Any goroutine may call it.
-func (s *Store) NewSorter() *Sorter { return &Sorter{spillFile: spill.NewFile(s.db.dir)} }
+func (s *Store) NewSorter() *Sorter { return &Sorter{spillFile: s.NewTempFile()} }
+
+// NewTempFile returns a scratch file in the state directory, which the caller must close. Any goroutine may call it.
+func (s *Store) NewTempFile() *spill.File { return spill.NewFile(s.db.dir) }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"encoding/binary"
 	"iter"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -103,10 +104,13 @@ func (v *View) LookupRow(table Table, k rules.RowKey) (result *rules.Row) {
 }
 
 // Rows yields the rows of a table in order. It ends at the view's first error.
-func (v *View) Rows(table Table) iter.Seq[*rules.Row] {
+func (v *View) Rows(table Table) iter.Seq[*rules.Row] { return v.RowsIn(table, Everything) }
+
+// RowsIn is Rows for the keys in a scope.
+func (v *View) RowsIn(table Table, scope Scope) iter.Seq[*rules.Row] {
 	return func(yield func(*rules.Row) bool) {
 		it := v.newIterator(table)
-		for it.First(); it.Valid() && v.err == nil; it.Next() {
+		for it.First(); v.skipToScope(it, table, scope) && v.err == nil; it.Next() {
 			r, err := decodeRow(it.Value())
 			if err != nil {
 				v.recordError(err)
@@ -114,6 +118,20 @@ func (v *View) Rows(table Table) iter.Seq[*rules.Row] {
 			}
 
 			if !yield(&r) {
+				break
+			}
+		}
+
+		v.recordError(it.Close())
+	}
+}
+
+// numberedValues yields the values of a table whose keys are numbers, from first on. The slice is reused.
+func (v *View) numberedValues(table Table, first uint64) iter.Seq2[uint64, []byte] {
+	return func(yield func(uint64, []byte) bool) {
+		it := v.newIterator(table)
+		for it.SeekGE(appendKey(nil, v.prefix, table, numberKey(first))); it.Valid(); it.Next() {
+			if !yield(binary.BigEndian.Uint64(it.Key()[len(v.prefix)+1:]), it.Value()) {
 				break
 			}
 		}
