@@ -61,7 +61,7 @@ func (b *Batch) Commit(sync bool) error {
 
 	b.set(tableState, nil, value)
 	err = b.batch.Commit(&pebble.WriteOptions{Sync: sync})
-	b.batch = b.store.db.pebble.NewBatch()
+	b.batch.Reset() // keeps its memory
 	return err
 }
 

@@ -76,15 +76,24 @@ func checkFreeSpace(disk vfs.FS, dir string) error {
 	return nil
 }
 
+// newPebbleOptions favours bulk work. A first load writes each row several times, and with Pebble's defaults spends a
+// third of its time on compactions.
 func newPebbleOptions(disk vfs.FS, failure *stateFailure) *pebble.Options {
-	return &pebble.Options{
+	options := &pebble.Options{
 		FS:                 haltingFS{FS: disk, failure: failure},
 		Logger:             pebbledb.Logger{OnFatal: failure.haltOnError},
 		EventListener:      &pebble.EventListener{BackgroundError: failure.haltOnError},
 		CacheSize:          24 << 20,
 		MemTableSize:       memTableBytes,
 		FormatMajorVersion: pebbledb.Format,
+
+		L0CompactionThreshold: 8,
+		L0StopWritesThreshold: 24,
 	}
+	options.Levels[0].BlockSize = 16 << 10           // the lower levels inherit it
+	options.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
+	options.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
+	return options
 }
 
 // Copy returns a checkpoint of db for a dry run. Closing the copy deletes it, and closes db, whose lock

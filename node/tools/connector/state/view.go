@@ -18,7 +18,7 @@ type View struct {
 	snapshot           *pebble.Snapshot
 	iterators          map[Table]*pebble.Iterator
 	keyBuf             []byte
-	cachedHasEvents    *bool
+	emptyTables        map[Table]bool // the results of IsEmpty so far
 	err                error
 	prefix, sourceName string // as in Store
 	proposedPass       uint64 // see migrationState
@@ -31,6 +31,7 @@ func (s *Store) NewView() *View {
 		View:         &terms,
 		snapshot:     s.db.pebble.NewSnapshot(),
 		iterators:    map[Table]*pebble.Iterator{},
+		emptyTables:  map[Table]bool{},
 		prefix:       s.prefix,
 		sourceName:   s.sourceName,
 		proposedPass: s.ProposedPass,
@@ -74,6 +75,12 @@ func (v *View) rowKeyOf(dbKey []byte) rules.RowKey { return rules.RowKey(dbKey[l
 // forEachValue calls visit with each value that a table has under a row key, and with the remainder
 // of its database key. TableLog has a value for each event; the other tables have at most one, and no remainder.
 func (v *View) forEachValue(table Table, k rules.RowKey, visit func(keySuffix, value []byte)) {
+	// Even in an empty table, a seek reads from each file whose keys lie on both sides of it.
+	hasManyDeletions := table == TablePending || table == TableBacklog
+	if !hasManyDeletions && v.IsEmpty(table) {
+		return
+	}
+
 	it := v.iterators[table]
 	if it == nil {
 		it = v.newIterator(table)
@@ -81,11 +88,14 @@ func (v *View) forEachValue(table Table, k rules.RowKey, visit func(keySuffix, v
 	}
 
 	v.keyBuf = appendKey(v.keyBuf[:0], v.prefix, table, k[:])
-	if table == TableLog {
+	switch {
+	case table == TableLog:
 		for it.SeekGE(v.keyBuf); it.Valid() && bytes.HasPrefix(it.Key(), v.keyBuf); it.Next() {
 			visit(it.Key()[len(v.keyBuf):], it.Value())
 		}
-	} else if it.SeekPrefixGE(v.keyBuf) { // SeekGE would step over all deleted keys that follow
+	case it.Valid() && bytes.Equal(it.Key(), v.keyBuf): // the rules often ask for the same row again
+		visit(nil, it.Value())
+	case it.SeekPrefixGE(v.keyBuf): // SeekGE would step over all deleted keys that follow
 		visit(nil, it.Value())
 	}
 
@@ -141,19 +151,19 @@ func (v *View) numberedValues(table Table, first uint64) iter.Seq2[uint64, []byt
 }
 
 // HasEvents implements rules.Reader.
-func (v *View) HasEvents() bool {
-	if v.cachedHasEvents == nil {
-		v.cachedHasEvents = new(!v.IsEmpty(TableLog))
+func (v *View) HasEvents() bool { return !v.IsEmpty(TableLog) }
+
+// IsEmpty reports whether a table has no values. The first call steps over the deleted keys at its start.
+func (v *View) IsEmpty(table Table) bool {
+	isEmpty, isKnown := v.emptyTables[table]
+	if !isKnown {
+		it := v.newIterator(table)
+		isEmpty = !it.First()
+		v.recordError(it.Close())
+		v.emptyTables[table] = isEmpty
 	}
 
-	return *v.cachedHasEvents
-}
-
-// IsEmpty reports whether a table has no values.
-func (v *View) IsEmpty(table Table) bool {
-	it := v.newIterator(table)
-	defer func() { v.recordError(it.Close()) }()
-	return !it.First()
+	return isEmpty
 }
 
 // CountRows returns the number of rows in a table, but at most limit.
