@@ -60,7 +60,10 @@ func Table(ctx context.Context, cfg Config) (*Differences, error) {
 		return nil, errors.Join(err, v.Close())
 	}
 
-	err = m.Save(ctx)
+	if isWorthSaving(d) {
+		err = m.Save(ctx)
+	}
+
 	if err == nil && cfg.OnAudit != nil {
 		err = cfg.audit(ctx, m, d)
 	}
@@ -71,6 +74,12 @@ func Table(ctx context.Context, cfg Config) (*Differences, error) {
 	}
 
 	return d, nil
+}
+
+// isWorthSaving reports whether the memo of a comparison can spare the next one any work. That is not so after a first
+// load, for example, because the next must decide again about each row that has needed attention.
+func isWorthSaving(d *Differences) bool {
+	return d.Rows.Len() <= memo.MaxDirtySubjects(d.Read.Counts.Rows)
 }
 
 // terms returns the memo.Config.Terms of the comparison.

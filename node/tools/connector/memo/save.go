@@ -58,28 +58,41 @@ func (m *Memo) updateBlocks(ctx context.Context, w *blockWriter) error {
 		return m.replaceAllBlocks(ctx, w)
 	}
 
-	if m.staleBlocks == nil && m.newRecords.isEmpty {
-		return nil
-	}
-
-	for number, block := range m.View.MemoBlocks() {
-		nextNew, err := m.newRecords.peek()
-		if err != nil {
+	for {
+		minNumber, hasWork, err := m.nextBlockToRewrite()
+		if err != nil || !hasWork {
 			return err
 		}
 
-		_, hasStaleRecord := slices.BinarySearch(m.staleBlocks, number)
-		getsNewRecord := nextNew != nil && nextNew.id() <= number
-		if !hasStaleRecord && !getsNewRecord {
-			continue
+		number, block := m.View.MemoBlockFrom(minNumber)
+		if block == nil { // the new records come after the last block
+			return m.writeRemainingRecords(ctx, w)
+		}
+
+		if len(m.staleBlocks) > 0 && m.staleBlocks[0] == number {
+			m.staleBlocks = m.staleBlocks[1:]
 		}
 
 		if err := m.rewriteBlock(ctx, w, number, block); err != nil {
 			return err
 		}
 	}
+}
 
-	return m.writeRemainingRecords(ctx, w)
+// nextBlockToRewrite returns the number of the first stale block that is left, or the ID of the next new record if
+// that is lower. It reports false if neither is left.
+func (m *Memo) nextBlockToRewrite() (minNumber uint64, ok bool, _ error) {
+	nextNew, err := m.newRecords.peek()
+	switch {
+	case len(m.staleBlocks) == 0 && nextNew == nil:
+		return 0, false, err
+	case len(m.staleBlocks) == 0:
+		return nextNew.id(), true, err
+	case nextNew == nil:
+		return m.staleBlocks[0], true, err
+	}
+
+	return min(m.staleBlocks[0], nextNew.id()), true, err
 }
 
 // replaceAllBlocks trusts none of the stored blocks, nor their checksum.

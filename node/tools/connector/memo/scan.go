@@ -9,11 +9,15 @@ import (
 // A dirtySet holds the subjects about which a comparison must decide. The zero value holds everything.
 type dirtySet struct {
 	subjects map[state.ShortSubject]struct{}
-	maxSize  int // a larger set would save less time than its memory is worth
+	maxSize  int
 }
 
+// MaxDirtySubjects returns the number above which everything counts as dirty in a share of rowCount rows. A larger set
+// would save less time than its memory is worth.
+func MaxDirtySubjects(rowCount int) int { return max(rowCount/2, 10_000) }
+
 func newDirtySet(rowCount int) dirtySet {
-	return dirtySet{subjects: map[state.ShortSubject]struct{}{}, maxSize: max(rowCount/2, 100_000)}
+	return dirtySet{subjects: map[state.ShortSubject]struct{}{}, maxSize: MaxDirtySubjects(rowCount)}
 }
 
 func (d *dirtySet) isEverything() bool { return d.subjects == nil }

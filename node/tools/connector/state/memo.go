@@ -11,6 +11,15 @@ func (v *View) MemoHeader() []byte { return v.singleValue(tableMemoHeader) }
 // MemoBlocks yields the blocks that package memo has stored, in the order of their numbers. The slice is reused.
 func (v *View) MemoBlocks() iter.Seq2[uint64, []byte] { return v.numberedValues(tableMemoBlocks, 0) }
 
+// MemoBlockFrom returns a copy of the first block whose number is at least minNumber. It is nil if there is none.
+func (v *View) MemoBlockFrom(minNumber uint64) (number uint64, block []byte) {
+	for number, block := range v.numberedValues(tableMemoBlocks, minNumber) {
+		return number, slices.Clone(block)
+	}
+
+	return 0, nil
+}
+
 // A MemoWriter updates what package memo has stored. Any goroutine may use one. A large update is not atomic, so the
 // header must show whether the blocks belong to it.
 type MemoWriter struct{ sideBatch }
