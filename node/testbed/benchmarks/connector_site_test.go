@@ -58,6 +58,10 @@ type connectorSite struct {
 // startConnectorSite starts the nodes. The home province has two operated authorities, of which the
 // first owns the table. The caller must call publishAuthorities.
 func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
+	return startSiteWithNodes(tb, rateLimit, 3)
+}
+
+func startSiteWithNodes(tb testing.TB, rateLimit config.Rate, homeNodeCount int) *connectorSite {
 	grants := newGrants("office-", 2)
 	for i := range grants {
 		grants[i].Operated = true
@@ -65,7 +69,7 @@ func startConnectorSite(tb testing.TB, rateLimit config.Rate) *connectorSite {
 
 	home := nodetest.ClusterPlan{
 		Province:      sample.Code,
-		NodeCount:     3,
+		NodeCount:     homeNodeCount,
 		TLS:           true,
 		HasSubjectKey: true,
 		Authorities:   grants,
