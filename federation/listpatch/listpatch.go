@@ -14,8 +14,8 @@ import (
 	"fmt"
 
 	"github.com/fxamacker/cbor/v2"
-	"github.com/klauspost/compress/zstd"
 
+	"github.com/hutong-project/hutong/federation/zstdframe"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -78,20 +78,7 @@ func Make(base []byte, target *dsse.Envelope) ([]byte, error) {
 		return nil, fmt.Errorf("encoding the patch of a trust list: %w", err)
 	}
 
-	// A single segment always declares the size of its content.
-	encoder, err := zstd.NewWriter(
-		nil,
-		zstd.WithEncoderConcurrency(1),
-		zstd.WithSingleSegment(true),
-		zstd.WithWindowSize(1<<20),
-		zstd.WithLowerEncoderMem(true),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("encoding the patch of a trust list: %w", err)
-	}
-	defer encoder.Close()
-
-	return encoder.EncodeAll(content, nil), nil
+	return zstdframe.Compress(content), nil
 }
 
 // Apply applies a patch to the payload base, which may be empty. It returns the envelope of a trust
@@ -132,26 +119,19 @@ func Apply(base, rawPatch []byte, digest trust.Digest) (*dsse.Envelope, error) {
 	return envelope, nil
 }
 
-// ContentSize returns the number of bytes to which Apply may decompress a patch. It reads only the
-// frame's header, and returns 0 if that is malformed.
-func ContentSize(rawPatch []byte) uint64 {
-	var header zstd.Header
-	if err := header.Decode(rawPatch); err != nil {
-		return 0
+func decode(rawPatch []byte) (*patch, error) {
+	if _, err := zstdframe.DeclaredSize(rawPatch, list.MaxBytes); err != nil {
+		return nil, err
 	}
 
-	return header.FrameContentSize
-}
-
-func decode(rawPatch []byte) (*patch, error) {
-	content, err := decompress(rawPatch)
+	content, err := zstdframe.Decompress(rawPatch, list.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
 
 	p := new(patch)
 	if err := decMode.Unmarshal(content, p); err != nil {
-		return nil, refuseMalformed(err)
+		return nil, trust.Refuse(trust.Malformed, "decoding the patch of a trust list: %.200s", err)
 	}
 
 	if len(p.Signatures) > dsse.MaxSignatures {
@@ -167,41 +147,6 @@ func decode(rawPatch []byte) (*patch, error) {
 	}
 
 	return p, nil
-}
-
-// decompress checks the size that the frame declares, and never produces more than that.
-func decompress(frame []byte) ([]byte, error) {
-	var header zstd.Header
-	if err := header.Decode(frame); err != nil {
-		return nil, refuseMalformed(err)
-	}
-
-	if !header.HasFCS {
-		return nil, trust.Refuse(trust.Malformed, "the patch does not declare its decompressed size")
-	}
-
-	if header.FrameContentSize > list.MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "the decompressed patch is %d bytes, must be at most %d",
-			header.FrameContentSize, list.MaxBytes)
-	}
-
-	decoder, err := zstd.NewReader(
-		nil,
-		zstd.WithDecoderConcurrency(1),
-		zstd.WithDecoderMaxMemory(list.MaxBytes),
-		zstd.WithDecodeAllCapLimit(true),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("decoding the patch of a trust list: %.200s", err)
-	}
-	defer decoder.Close()
-
-	content, err := decoder.DecodeAll(frame, make([]byte, 0, header.FrameContentSize))
-	if err != nil {
-		return nil, refuseMalformed(err)
-	}
-
-	return content, nil
 }
 
 // payloadSize checks that all ranges lie within base, and returns the size of the result.
@@ -221,8 +166,4 @@ func (p *patch) payloadSize(base []byte) (size uint64, err error) {
 	}
 
 	return size, nil
-}
-
-func refuseMalformed(err error) error {
-	return trust.Refuse(trust.Malformed, "decoding the patch of a trust list: %.200s", err)
 }

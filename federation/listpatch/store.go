@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hutong-project/hutong/federation/zstdframe"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -81,7 +82,8 @@ func (a *Applier) Apply(ctx context.Context, id ID, patch []byte, verify func(*d
 		return nil, err
 	}
 
-	if ContentSize(patch) > largeBytes || list.SizeOf(compressedBase) > largeBytes {
+	patchBytes, _ := zstdframe.DeclaredSize(patch, list.MaxBytes) // 0 for a header that Apply refuses
+	if patchBytes > largeBytes || list.SizeOf(compressedBase) > largeBytes {
 		select {
 		case a.largeSem <- struct{}{}:
 			defer func() { <-a.largeSem }()

@@ -107,7 +107,8 @@ var importers = map[string][]string{
 	"go.etcd.io/bbolt":               {"consensus"},
 	"github.com/klauspost/compress": {
 		"consensus",
-		"federation/listpatch",
+		"federation/listpatch", // its tests build hostile frames
+		"federation/zstdframe",
 		"node/testbed/nodetest",
 		"trust/credential/ofd",
 		"trust/registry/list",
