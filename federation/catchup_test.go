@@ -374,7 +374,7 @@ func TestCatchUpIsShown(t *testing.T) {
 		release := make(chan struct{})
 		var reached atomic.Bool
 		w.at[shanghai].serveListsOf(w.origin)
-		w.at[shanghai].host.SetStreamHandler(wire.LogProtocol.ID, func(s network.Stream) {
+		w.at[shanghai].handleStreams(wire.LogProtocol, func(s network.Stream) {
 			defer s.Close()
 
 			q := new(wire.LogRequest)

@@ -47,7 +47,7 @@ func keyNamed(name string) *sm2sig.PrivateKey { return keyring.Key(name) }
 // A world is a few provinces with one node each, and the coordinator.
 type world struct {
 	*trusttest.World
-	t         *testing.T
+	t         testing.TB
 	network   mocknet.Mocknet
 	at        map[trust.Province]*cluster
 	provinces []trust.Province
@@ -89,7 +89,7 @@ func identityOf(name string) crypto.PrivKey {
 var fourProvinces = []trust.Province{"310000", "330000", "440000", "510000"}
 
 // newWorld makes provinces with registries that hold each other's national list, but starts no node.
-func newWorld(t *testing.T, provinces ...trust.Province) *world {
+func newWorld(t testing.TB, provinces ...trust.Province) *world {
 	w := &world{t: t, network: mocknet.New(), at: make(map[trust.Province]*cluster), provinces: provinces}
 	w.World = trusttest.NewWorld(trusttest.Config{Keys: &keyring})
 	for i, code := range provinces {

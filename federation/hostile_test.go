@@ -25,10 +25,17 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
+// handleStreams sets the handler of c's host for all versions of a protocol.
+func (c *cluster) handleStreams(proto wire.Protocol, handler network.StreamHandler) {
+	for _, id := range proto.IDs() {
+		c.host.SetStreamHandler(id, handler)
+	}
+}
+
 // neverRespondTo makes a bare host accept streams and never respond.
 func (c *cluster) neverRespondTo(protocols ...wire.Protocol) {
 	for _, proto := range protocols {
-		c.host.SetStreamHandler(proto.ID, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
+		c.handleStreams(proto, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
 	}
 }
 
@@ -37,11 +44,12 @@ func respondWith[Q any, M interface {
 	*Q
 	wire.Message
 }](c *cluster, proto wire.Protocol, reply func(M) wire.Message) {
-	c.host.SetStreamHandler(proto.ID, func(s network.Stream) {
+	c.handleStreams(proto, func(s network.Stream) {
 		defer s.Close()
+		codec := proto.NewCodec(s.Protocol())
 		request := M(new(Q))
-		if wire.Read(s, s.Scope(), request) == nil {
-			_ = wire.Write(s, reply(request))
+		if codec.Read(s, s.Scope(), request) == nil {
+			_ = codec.Write(s, reply(request))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/hutong-project/hutong/federation/zstdframe"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -122,13 +123,31 @@ const memoryPriority = 200
 // frameCopies counts the copies of a frame during Read: the bytes, the message, and its re-encoding.
 const frameCopies = 3
 
+// A Codec writes and reads the frames of one stream. The zero value neither sends nor accepts
+// compressed messages. It is not safe for concurrent use.
+type Codec struct {
+	allowsCompression bool
+	savedBytes        int
+}
+
+// SavedBytes returns how many more bytes the frames so far would have had without compression. A frame
+// that could not be decompressed counts with the size that it declared.
+func (c *Codec) SavedBytes() int { return c.savedBytes }
+
+// Write is Codec.Write for a protocol without compression.
+func Write(w io.Writer, msg Message) error { return new(Codec).Write(w, msg) }
+
+// Read is Codec.Read for a protocol without compression.
+func Read(r io.Reader, scope Scope, msg Message) error { return new(Codec).Read(r, scope, msg) }
+
 // Write validates msg and writes it with a length prefix.
-func Write(w io.Writer, msg Message) error {
+func (c *Codec) Write(w io.Writer, msg Message) error {
 	body, err := encode(msg)
 	if err != nil {
 		return err
 	}
 
+	body = c.compressIfUseful(body)
 	prefix := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	if len(body) <= smallFrameBytes {
 		body = append(prefix, body...)
@@ -140,22 +159,75 @@ func Write(w io.Writer, msg Message) error {
 	return err
 }
 
+// compressIfUseful never returns more bytes than body has, so a message's limit also fits its frame.
+func (c *Codec) compressIfUseful(body []byte) []byte {
+	if !c.allowsCompression || len(body) < zstdframe.MinContentBytes {
+		return body
+	}
+
+	compressed := zstdframe.Compress(body)
+	if len(compressed) >= len(body) {
+		return body
+	}
+
+	c.savedBytes += len(body) - len(compressed)
+	return compressed
+}
+
 // Read reads one frame into the zero message msg. It checks the length and reserves memory in scope
-// before reading the body. The buffer grows only as data arrives. An oversized or invalid message
-// yields a *trust.Refusal.
-func Read(r io.Reader, scope Scope, msg Message) error {
+// before reading the body, and again before decompressing it. The buffer grows only as data arrives. An
+// oversized or invalid message yields a *trust.Refusal.
+func (c *Codec) Read(r io.Reader, scope Scope, msg Message) error {
+	body, err := readBody(r, scope, msg.maxSize())
+	if err != nil {
+		return err
+	}
+
+	if c.allowsCompression && zstdframe.IsFrame(body) {
+		return c.decodeCompressed(body, scope, msg)
+	}
+
+	// The other copies are reserved only now, so that slow streams do not hold that memory.
+	if err := ReserveMemory(scope, (frameCopies-1)*len(body)); err != nil {
+		return err
+	}
+
+	return decode(body, msg)
+}
+
+func (c *Codec) decodeCompressed(compressed []byte, scope Scope, msg Message) error {
+	size, err := zstdframe.DeclaredSize(compressed, msg.maxSize())
+	if err != nil {
+		return err
+	}
+
+	c.savedBytes += max(0, size-len(compressed))
+	if err := ReserveMemory(scope, frameCopies*size); err != nil {
+		return err
+	}
+
+	body, err := zstdframe.Decompress(compressed, size)
+	if err != nil {
+		return err
+	}
+
+	return decode(body, msg)
+}
+
+// readBody reads a length prefix of at most maxBytes, and the bytes that follow it.
+func readBody(r io.Reader, scope Scope, maxBytes int) ([]byte, error) {
 	var prefix [lengthPrefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
-		return fmt.Errorf("reading a frame's length: %w", err)
+		return nil, fmt.Errorf("reading a frame's length: %w", err)
 	}
 
 	size := int64(binary.BigEndian.Uint32(prefix[:]))
-	if size == 0 || size > int64(msg.maxSize()) {
-		return trust.Refuse(trust.TooLarge, "frame is %d bytes, must be between 1 and %d", size, msg.maxSize())
+	if size == 0 || size > int64(maxBytes) {
+		return nil, trust.Refuse(trust.TooLarge, "frame is %d bytes, must be between 1 and %d", size, maxBytes)
 	}
 
 	if err := ReserveMemory(scope, int(size)); err != nil {
-		return err
+		return nil, err
 	}
 
 	body, err := readGrowing(r, int(size))
@@ -164,15 +236,10 @@ func Read(r io.Reader, scope Scope, msg Message) error {
 			err = io.ErrUnexpectedEOF
 		}
 
-		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
+		return nil, fmt.Errorf("reading a frame of %d bytes: %w", size, err)
 	}
 
-	// The other copies are reserved only now, so that slow streams do not hold that memory.
-	if err := ReserveMemory(scope, (frameCopies-1)*int(size)); err != nil {
-		return err
-	}
-
-	return decode(body, msg)
+	return body, nil
 }
 
 // readGrowing reads size bytes. Beyond smallFrameBytes, its buffer is at most eight times the bytes
