@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/zstdframe"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/progress"
 )
@@ -30,6 +32,9 @@ const ClusterVersionHeader = "Hutong-Cluster-Version"
 
 // MediaType is the type of every file.
 const MediaType = "application/octet-stream"
+
+// ContentEncoding is the content coding in which a client may ask for the files that have leaves.
+const ContentEncoding = "zstd"
 
 const (
 	// A response must deliver progress.Step bytes in each stallTimeout, which exceeds
@@ -109,6 +114,10 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 	}
 
 	request.Header.Set("Accept-Encoding", "identity")
+	if mayHaveLeaves(name) {
+		request.Header.Set("Accept-Encoding", ContentEncoding)
+	}
+
 	if s.token != "" {
 		request.Header.Set("Authorization", "Bearer "+s.token)
 	}
@@ -138,12 +147,29 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 		return nil, response.StatusCode, nil
 	}
 
-	raw, err = io.ReadAll(meter.Reader(io.LimitReader(response.Body, int64(name.MaxBytes())+1)))
-	if len(raw) > name.MaxBytes() {
-		return nil, 0, fmt.Errorf("%w: size exceeds %d bytes", errCorrupt, name.MaxBytes())
+	raw, err = readBody(response, meter, name.MaxBytes())
+	return raw, http.StatusOK, err
+}
+
+// readBody returns the file in a response. maxBytes limits both the body and the decompressed file.
+// Only the body counts as progress, so compression does not let a source hold a transfer open for longer.
+func readBody(response *http.Response, meter *progress.Meter, maxBytes int) ([]byte, error) {
+	body, err := io.ReadAll(meter.Reader(io.LimitReader(response.Body, int64(maxBytes)+1)))
+	if len(body) > maxBytes {
+		return nil, fmt.Errorf("%w: size exceeds %d bytes", errCorrupt, maxBytes)
 	}
 
-	return raw, http.StatusOK, err
+	if err != nil || !strings.EqualFold(response.Header.Get("Content-Encoding"), ContentEncoding) {
+		return body, err
+	}
+
+	// A proxy that compresses as it forwards does not declare the size, so none is required.
+	raw, err := zstdframe.Decompress(body, maxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", errCorrupt, err)
+	}
+
+	return raw, nil
 }
 
 // parseClusterVersion returns 0 if ClusterVersionHeader is missing or malformed.
@@ -156,7 +182,7 @@ func parseClusterVersion(h http.Header) uint64 {
 	return version
 }
 
-// ServeHTTP serves the file that the last element of the path names, to anybody.
+// ServeHTTP serves the file that the last element of the path names, to anybody, without compression.
 func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	name, err := mirrorfile.ParseName(path.Base(r.URL.Path))
@@ -187,4 +213,32 @@ func SetResponseHeaders(h http.Header, name mirrorfile.FileName, size int) {
 	if name.Kind == mirrorfile.KindPointer {
 		h.Set("Cache-Control", "no-store")
 	}
+
+	if mayHaveLeaves(name) {
+		h.Add("Vary", "Accept-Encoding")
+	}
+}
+
+// mayHaveLeaves reports whether a file is of a kind that is compressed in transit. Documents and patches
+// are compressed already, and the other files consist of hashes and signatures.
+func mayHaveLeaves(name mirrorfile.FileName) bool {
+	return name.Kind == mirrorfile.KindSubtree || name.Kind == mirrorfile.KindDelta
+}
+
+// Compress returns raw, the result of Fetch for name, in ContentEncoding. It reports false if raw should
+// be sent as it is: compression gains too little, or ctx was done first. The caller must not change the
+// result, which is shared with the other clients that ask for the file.
+func (p *Publisher) Compress(ctx context.Context, name mirrorfile.FileName, raw []byte) (_ []byte, ok bool) {
+	if !mayHaveLeaves(name) || len(raw) < zstdframe.MinContentBytes {
+		return nil, false
+	}
+
+	compressed, err := p.compressedCache.getOrBuild(ctx, name.String(), func() ([]byte, error) {
+		return bytes.Clone(zstdframe.Compress(raw)), nil // the cache does not count spare capacity
+	})
+	if err != nil || len(compressed) >= len(raw) {
+		return nil, false
+	}
+
+	return compressed, true
 }

@@ -89,6 +89,8 @@ type Publisher struct {
 	subtreeCache  *partCache
 	documentCache *partCache // also holds the patches
 
+	compressedCache *partCache // subtrees and deltas in ContentEncoding
+
 	mu        sync.Mutex
 	revisions []*revision   // consecutive; never changed in place
 	changedCh chan struct{} // closed and replaced after each change of revisions
@@ -129,6 +131,7 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 	p.signalFirstFetch = sync.OnceFunc(func() { close(p.firstFetchCh) })
 	p.subtreeCache = newPartCache(maxCachedSubtreeBytes)
 	p.documentCache = newPartCache(maxCachedDocumentBytes)
+	p.compressedCache = newPartCache(maxCachedSubtreeBytes)
 	p.nextScanDoneCh = make(chan struct{})
 	_, _ = rand.Read(p.series[:]) // never fails
 	return p

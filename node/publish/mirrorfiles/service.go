@@ -26,6 +26,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/livesettings"
+	"github.com/hutong-project/hutong/node/server/negotiate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/progress"
@@ -176,20 +177,29 @@ func (h *handler) handleFile(c *route.Call) error {
 	case err != nil:
 		return err
 	default:
-		h.sendFile(c, name, raw)
+		h.sendFile(ctx, c, name, raw)
 	}
 
 	return nil
 }
 
-func (h *handler) sendFile(c *route.Call, name mirrorfile.FileName, raw []byte) {
-	files.SetResponseHeaders(c.W.Header(), name, len(raw))
+func (h *handler) sendFile(ctx context.Context, c *route.Call, name mirrorfile.FileName, raw []byte) {
+	body := raw
+	if negotiate.AcceptsEncoding(c.R, files.ContentEncoding) {
+		compressed, ok := h.publisher.Compress(ctx, name, raw)
+		if ok {
+			body = compressed
+			c.W.Header().Set("Content-Encoding", files.ContentEncoding)
+		}
+	}
+
+	files.SetResponseHeaders(c.W.Header(), name, len(body))
 	if !h.isListedFollower(c.R) { // a shared cache must not serve a response that required a token
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
 	}
 
 	out := c.NewDownloadWriter()
-	for chunk := range slices.Chunk(raw, progress.Step) {
+	for chunk := range slices.Chunk(body, progress.Step) {
 		if _, err := out.Write(chunk); err != nil || h.ShutdownCtx.Err() != nil {
 			return // the client will see that the file is truncated
 		}

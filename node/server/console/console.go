@@ -108,7 +108,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", a.etag)
 	w.Header().Set("Vary", "Accept-Encoding")
 	body := a.content
-	if negotiate.AcceptsGzip(r) {
+	if negotiate.AcceptsEncoding(r, "gzip") {
 		w.Header().Set("Content-Encoding", "gzip")
 		body = a.gzipped
 	}

@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// AcceptsGzip reports whether the request's Accept-Encoding header lists gzip with a weight above zero.
-func AcceptsGzip(r *http.Request) bool {
-	return isListed(r.Header.Get("Accept-Encoding"), "gzip")
+// AcceptsEncoding reports whether the request's Accept-Encoding header lists coding with a weight above
+// zero. coding must be in lower case.
+func AcceptsEncoding(r *http.Request, coding string) bool {
+	return isListed(r.Header.Get("Accept-Encoding"), coding)
 }
 
 // AcceptsType reports whether the request's Accept header lists mediaType with a weight above zero.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAcceptsGzip(t *testing.T) {
+func TestAcceptsEncoding(t *testing.T) {
 	for _, test := range []struct {
 		name, header string
 		want         bool
@@ -21,8 +21,8 @@ func TestAcceptsGzip(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			request := &http.Request{Header: http.Header{"Accept-Encoding": {test.header}}}
-			if got := AcceptsGzip(request); got != test.want {
-				t.Errorf("AcceptsGzip(%q) = %v, want %v", test.header, got, test.want)
+			if got := AcceptsEncoding(request, "gzip"); got != test.want {
+				t.Errorf("AcceptsEncoding(%q, gzip) = %v, want %v", test.header, got, test.want)
 			}
 		})
 	}
