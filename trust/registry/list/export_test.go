@@ -17,6 +17,14 @@ func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certif
 	return evaluate(d, entry, roots, evaluationOptions{workBudget: work})
 }
 
+// AssumeSigner makes e believe that it has verified the signature of signer on a certificate.
+func (e *Evaluator) AssumeSigner(cert, signer *certs.Certificate) {
+	e.signersByCert[cert] = signer.CanonicalKeyID()
+}
+
+// SignerCount counts the certificates whose signer e remembers.
+func (e *Evaluator) SignerCount() int { return len(e.signersByCert) }
+
 // CachedCount counts the parsed anchors of h.
 func (h *Indexed) CachedCount() (n int) {
 	for at := range h.loadTable().slots {
