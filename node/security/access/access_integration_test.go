@@ -15,12 +15,12 @@ import (
 // unchanged.
 func TestManyTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	file := &tokenFile{}
+	var entries []Principal
 	appendTokens := func(n int) {
 		for range n {
 			_, digest := NewToken()
-			file.Tokens = append(file.Tokens, Principal{
-				Name:      fmt.Sprintf("t%05d", len(file.Tokens)),
+			entries = append(entries, Principal{
+				Name:      fmt.Sprintf("t%05d", len(entries)),
 				Authority: "11310000000013127D",
 				Digest:    digest.String(),
 			})
@@ -28,8 +28,8 @@ func TestManyTokens(t *testing.T) {
 	}
 
 	appendTokens(1000)
-	if err := saveTokenFile(path, file); err != nil {
-		t.Fatalf("saveTokenFile(%d tokens) = %v, want nil", len(file.Tokens), err)
+	if err := WriteTokenFile(path, entries); err != nil {
+		t.Fatalf("WriteTokenFile(%d tokens) = %v, want nil", len(entries), err)
 	}
 
 	token := must(AddToken(path, "one more", "B"))
@@ -39,8 +39,8 @@ func TestManyTokens(t *testing.T) {
 
 	before := must(os.ReadFile(path))
 	appendTokens(150_000)
-	if err := saveTokenFile(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
-		t.Errorf("saveTokenFile(%d tokens) = %v, want an error", len(file.Tokens), err)
+	if err := WriteTokenFile(path, entries); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
+		t.Errorf("WriteTokenFile(%d tokens) = %v, want an error", len(entries), err)
 	}
 
 	if after := must(os.ReadFile(path)); !bytes.Equal(after, before) {

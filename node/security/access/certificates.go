@@ -82,7 +82,7 @@ func EnrolCertificate(path string, principal Principal, cert *certs.Certificate)
 	principal.Digest = cert.Digest().String()
 	principal.Certificate = base64.StdEncoding.EncodeToString(cert.Raw)
 	principal.Enrolment = rand.Text()[:8]
-	file, err := readTokenFile(path)
+	entries, err := ListPrincipals(path)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func EnrolCertificate(path string, principal Principal, cert *certs.Certificate)
 		return err
 	}
 
-	for _, p := range file.Tokens {
+	for _, p := range entries {
 		switch {
 		case p.Digest == principal.Digest,
 			p.Name != principal.Name &&
@@ -105,19 +105,11 @@ func EnrolCertificate(path string, principal Principal, cert *certs.Certificate)
 		}
 	}
 
-	file.Tokens = append(file.Tokens, principal)
-	return saveTokenFile(path, file)
+	return WriteTokenFile(path, append(entries, principal))
 }
 
 // ListPrincipals returns the entries of the file at path.
-func ListPrincipals(path string) ([]Principal, error) {
-	file, err := readTokenFile(path)
-	if err != nil {
-		return nil, err
-	}
-
-	return file.Tokens, nil
-}
+func ListPrincipals(path string) ([]Principal, error) { return NewTokenFile(path).Principals() }
 
 // A Selection is a set of names and digests, which selects access entries.
 type Selection map[string]bool
@@ -148,5 +140,5 @@ func RemovePrincipals(path string, namesOrDigests ...string) (int, error) {
 		return 0, fmt.Errorf("%s has no entry with this name or digest", path)
 	}
 
-	return len(principals) - len(remaining), saveTokenFile(path, &tokenFile{Tokens: remaining})
+	return len(principals) - len(remaining), WriteTokenFile(path, remaining)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/goccy/go-yaml"
 
@@ -17,7 +18,7 @@ import (
 // The functions that take a path edit access.yaml in a key directory, which holds the draft of the
 // entries. No node reads that file.
 
-type tokenFile struct {
+type tokenFileContent struct {
 	Tokens []Principal `yaml:"tokens"`
 }
 
@@ -36,7 +37,7 @@ func CreateTokenFile(path string) error { return WriteTokenFile(path, nil) }
 
 // WriteTokenFile replaces the token file at path by one with the given entries.
 func WriteTokenFile(path string, principals []Principal) error {
-	return saveTokenFile(path, &tokenFile{Tokens: append([]Principal{}, principals...)})
+	return NewTokenFile(path).write(principals)
 }
 
 // OpenTokens returns Tokens with the entries that the file at path has now, for a server without
@@ -48,19 +49,51 @@ func OpenTokens(path string) (*Tokens, error) {
 	return t, err
 }
 
-func readTokenFile(path string) (*tokenFile, error) {
+// A TokenFile is a token file for a command that uses it several times. It parses each content only once,
+// because parsing YAML takes hundreds of times as long as reading it. It still compares the bytes at each use:
+// a person may remove a token in an editor while a command waits for an answer, and a later write must not
+// bring that token back. It is not safe for concurrent use.
+type TokenFile struct {
+	path string
+
+	parsedText []byte      // nil until a valid content has been parsed
+	principals []Principal // the entries in parsedText
+}
+
+// NewTokenFile returns the token file at path, without reading it.
+func NewTokenFile(path string) *TokenFile { return &TokenFile{path: path} }
+
+// Principals returns the entries that the file has now. The caller may change them.
+func (f *TokenFile) Principals() ([]Principal, error) { return f.read(f.path) }
+
+// read returns the entries at path, which is f.path or the temporary file that will replace it.
+func (f *TokenFile) read(path string) ([]Principal, error) {
 	data, err := keyfile.ReadUpTo(path, maxTokenFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
+	if len(f.parsedText) == 0 || !bytes.Equal(data, f.parsedText) {
+		principals, err := parseTokenFile(path, data)
+		if err != nil {
+			return nil, err
+		}
+
+		f.parsedText = data
+		f.principals = principals
+	}
+
+	return slices.Clone(f.principals), nil
+}
+
+func parseTokenFile(path string, data []byte) ([]Principal, error) {
 	data = bytes.ReplaceAll(charset.DecodeBOM(data), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != emptyTokenFile {
 		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was truncated; restore it, or add that line",
 			path)
 	}
 
-	var file tokenFile
+	var file tokenFileContent
 	dec := yaml.NewDecoder(bytes.NewReader(data), yaml.Strict())
 	if err := dec.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("reading the access tokens in %s: %w", path, err)
@@ -70,7 +103,7 @@ func readTokenFile(path string) (*tokenFile, error) {
 		return nil, fmt.Errorf("reading the access tokens in %s: tokens%w", path, err)
 	}
 
-	return &file, nil
+	return file.Tokens, nil
 }
 
 // AddToken returns a new token for an authority and adds its digest to the file at path, creating
@@ -104,19 +137,24 @@ func AddPrincipal(path string, principal Principal) (token string, err error) {
 	return token, err
 }
 
-// AddPrincipals adds a token for each principal to the file at path, in a single write. It first
-// passes each token to deliver, so that no token becomes valid without having been stored. If any
-// name is already in use, it changes nothing.
+// AddPrincipals calls TokenFile.Add on the file at path.
 func AddPrincipals(path string, principals []Principal, deliver func(principal Principal, token string) error) error {
-	file := &tokenFile{}
-	if _, err := os.Stat(path); err == nil {
-		if file, err = readTokenFile(path); err != nil {
+	return NewTokenFile(path).Add(principals, deliver)
+}
+
+// Add adds a token for each principal to the file, in a single write. It first passes each token to
+// deliver, so that no token becomes valid without having been stored. If any name is already in use, it
+// changes nothing.
+func (f *TokenFile) Add(principals []Principal, deliver func(principal Principal, token string) error) error {
+	var entries []Principal
+	if _, err := os.Stat(f.path); err == nil {
+		if entries, err = f.Principals(); err != nil {
 			return err
 		}
 	}
 
-	usedNames := make(map[string]bool, len(file.Tokens))
-	for _, p := range file.Tokens {
+	usedNames := make(map[string]bool, len(entries))
+	for _, p := range entries {
 		usedNames[p.Name] = true
 	}
 
@@ -133,21 +171,21 @@ func AddPrincipals(path string, principals []Principal, deliver func(principal P
 			return err
 		}
 
-		file.Tokens = append(file.Tokens, principal)
+		entries = append(entries, principal)
 	}
 
-	return saveTokenFile(path, file)
+	return f.write(entries)
 }
 
-func saveTokenFile(path string, file *tokenFile) error {
-	text, err := yaml.Marshal(file)
+func (f *TokenFile) write(principals []Principal) error {
+	text, err := yaml.Marshal(tokenFileContent{Tokens: append([]Principal{}, principals...)})
 	if err != nil {
 		return err
 	}
 
 	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
-	return atomicfile.Replace(path, text, func(path string) error {
-		_, err := readTokenFile(path)
+	return atomicfile.Replace(f.path, text, func(path string) error {
+		_, err := f.read(path)
 		return err
 	})
 }
