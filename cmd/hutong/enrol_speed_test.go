@@ -3,10 +3,13 @@
 package main
 
 import (
+	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -34,8 +38,47 @@ func BenchmarkEnrol(b *testing.B) {
 	writeEnrolSamples(b, files, 10_000)
 	samples := filepath.Join(files, "samples")
 
-	cpuTime := measureCommands(b, program, files, "province enrol --dir sh --enrol proposed --yes --wait 10m "+samples)
-	b.ReportMetric(cpuTime.Seconds(), "cpu-s")
+	_, cpuTimes := measureCommands(b, program, files, enrolLine+samples)
+	b.ReportMetric(cpuTimes[0].Seconds(), "cpu-s")
+}
+
+const enrolLine = "province enrol --dir sh --enrol proposed --yes --wait 10m "
+
+// BenchmarkOneMoreSeal measures what 2,000 listed anchors add to the CPU time of enrolling one seal. The
+// unit x-draft is that time over the time to decode, encode and hash the draft once.
+func BenchmarkOneMoreSeal(b *testing.B) {
+	const anchorCount = 2000
+	program := os.Getenv("HUTONG_BINARY")
+	if program == "" {
+		b.Skip("set HUTONG_BINARY to the program to measure")
+	}
+
+	files := b.TempDir()
+	writeEnrolSamples(b, files, anchorCount+2)
+	samples := filepath.Join(files, "samples")
+	licences := trusttest.Must(filepath.Glob(filepath.Join(samples, "licences", "*")))
+	first, last := filepath.Join(files, "first.ofd"), filepath.Join(files, "last.ofd")
+	trusttest.Must(0, errors.Join(os.Rename(licences[0], first), os.Rename(licences[1], last)))
+
+	dir, cpuTimes := measureCommands(b, program, files,
+		enrolLine+first+" "+filepath.Join(samples, "ca.cer"), enrolLine+samples, enrolLine+last)
+	addedTime := cpuTimes[2] - cpuTimes[0]
+	b.ReportMetric(addedTime.Seconds(), "added-cpu-s")
+	b.ReportMetric(addedTime.Seconds()/timeDraftRoundTrip(filepath.Join(dir, "sh", "draft.json")).Seconds(), "x-draft")
+}
+
+// timeDraftRoundTrip returns the shortest of many rounds, because other work can double the mean.
+func timeDraftRoundTrip(path string) time.Duration {
+	durations := make([]time.Duration, 40)
+	for i := range durations {
+		startedAt := time.Now()
+		var draft any
+		trusttest.Must(0, json.Unmarshal(trusttest.Must(os.ReadFile(path)), &draft))
+		sm3.Sum(trusttest.Must(json.Marshal(draft)))
+		durations[i] = time.Since(startedAt)
+	}
+
+	return slices.Min(durations)
 }
 
 // writeEnrolSamples writes root.cer, and the folder samples with a CA and one licence of each authority.
@@ -77,10 +120,10 @@ func writeEnrolSamples(b *testing.B, dir string, authorityCount int) {
 	}
 }
 
-// measureCommands founds a province with one node under the root in files, and returns the CPU time that
-// program then needs for lines. Every command must succeed.
-func measureCommands(b *testing.B, program, files string, lines ...string) (total time.Duration) {
-	dir := b.TempDir()
+// measureCommands founds a province with one node under the root in files, and returns the working directory
+// and the CPU time that program then needs for each of lines. Every command must succeed.
+func measureCommands(b *testing.B, program, files string, lines ...string) (dir string, cpuTimes []time.Duration) {
+	dir = b.TempDir()
 	newCommand := func(line string) *exec.Cmd {
 		cmd := exec.Command(program, strings.Fields(line)...)
 		cmd.Dir = dir
@@ -128,8 +171,8 @@ func measureCommands(b *testing.B, program, files string, lines ...string) (tota
 	for _, line := range lines {
 		_, cpuTime := run(line)
 		b.Logf("%.1f s: %s", cpuTime.Seconds(), line)
-		total += cpuTime
+		cpuTimes = append(cpuTimes, cpuTime)
 	}
 
-	return total
+	return dir, cpuTimes
 }

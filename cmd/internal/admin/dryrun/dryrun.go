@@ -29,6 +29,7 @@ type Config struct {
 	NationalList *national.Document // must include the province of Draft
 	ListInForce  *list.Document     // nil until the first trust list is published
 	Draft        *list.Document
+	Evaluator    *list.Evaluator // may be nil
 	Now          trust.Time
 
 	// ReadSample returns the content of a sample. If it returns a trust.Refusal, the sample counts
@@ -51,12 +52,12 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, err
 	}
 
-	draftSim := newSimulation(cfg.NationalList, cfg.Draft, cfg.Now)
+	draftSim := newSimulation(cfg, cfg.Draft)
 	var inForceSim *simulation
 
 	// As on a node, a trust list is in force only while its signers are in the national list.
 	if cfg.ListInForce != nil && cfg.ListInForce.CheckSignersListed(entry) == nil {
-		inForceSim = newSimulation(cfg.NationalList, cfg.ListInForce, cfg.Now)
+		inForceSim = newSimulation(cfg, cfg.ListInForce)
 	}
 
 	var mu sync.Mutex

@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -28,8 +27,9 @@ type simulation struct {
 	now       trust.Time
 }
 
-func newSimulation(nationalList *national.Document, trustList *list.Document, now trust.Time) *simulation {
-	freshNationalList := *nationalList
+func newSimulation(cfg Config, trustList *list.Document) *simulation {
+	now := cfg.Now
+	freshNationalList := *cfg.NationalList
 	freshNationalList.NextUpdate = now
 	s := &simulation{now: now}
 	provinces := map[trust.Province]*registry.Province{}
@@ -48,7 +48,7 @@ func newSimulation(nationalList *national.Document, trustList *list.Document, no
 			provinceList.Anchors[i].CRLs = nil
 		}
 
-		evaluatedList := list.Evaluate(&provinceList, entry, freshNationalList.Roots)
+		evaluatedList := cfg.Evaluator.Evaluate(&provinceList, entry, freshNationalList.Roots)
 		if entry.Code == trustList.Province {
 			s.trustList = evaluatedList
 		}

@@ -149,7 +149,7 @@ func (w *renewalWorld) importRows(rows []*enrol.Row) (anchors []list.Anchor) {
 // summarizeChangesSince returns the headings that `publish` would show.
 func (w *renewalWorld) summarizeChangesSince(oldList *list.Document) (headings []string) {
 	newList := must(w.province.TrustList.DraftList(now()))
-	preview := province.PreviewList(oldList, newList, w.province.NationalList, now())
+	preview := province.PreviewList(nil, oldList, newList, w.province.NationalList, now())
 	for _, section := range preview.Summary {
 		headings = append(headings, section.Heading.String())
 	}

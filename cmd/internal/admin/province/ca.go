@@ -121,5 +121,5 @@ func (l *TrustList) evaluateDraft(draft Draft, now trust.Time) (*list.Evaluated,
 		return nil, err
 	}
 
-	return list.Evaluate(d, l.membership.NationalEntry(), l.membership.NationalList.Roots), nil
+	return l.Evaluator.Evaluate(d, l.membership.NationalEntry(), l.membership.NationalList.Roots), nil
 }

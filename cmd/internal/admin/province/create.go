@@ -77,7 +77,7 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 	}
 	defer unlock()
 
-	p := &Province{State: *state, Membership: &Membership{dir: dir}}
+	p := newProvince(dir, *state)
 	if err := p.prepareKeyDir(); err != nil {
 		return nil, err
 	}

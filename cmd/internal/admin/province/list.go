@@ -26,6 +26,8 @@ import (
 type TrustList struct {
 	*signing.Lifecycle[list.Document]
 	Draft Draft
+	// Evaluator is shared by the steps of a command, so that they verify each certificate only once.
+	Evaluator *list.Evaluator
 
 	dir            string
 	membership     *Membership
@@ -35,7 +37,7 @@ type TrustList struct {
 }
 
 func loadTrustList(dir string, membership *Membership, peers func() []national.Peer) (trustList *TrustList, err error) {
-	trustList = &TrustList{dir: dir, membership: membership, peers: peers}
+	trustList = &TrustList{Evaluator: new(list.Evaluator), dir: dir, membership: membership, peers: peers}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &trustList.Draft); err != nil {
 		return nil, err
 	}

@@ -41,8 +41,8 @@ type lineage struct {
 	authority, roles string
 }
 
-func parseSigner(anchor *list.Anchor) (*ListedSigner, error) {
-	cert, err := certs.Parse(anchor.Certificate)
+func (l *TrustList) parseSigner(anchor *list.Anchor) (*ListedSigner, error) {
+	cert, err := l.Evaluator.ParseCertificate(anchor.Certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (l *TrustList) IndexSigners(pool *certs.Pool) *SignerIndex {
 		inactiveByAuthority: l.Draft.inactiveAnchorsByAuthority(),
 	}
 	for i := range l.Draft.Anchors {
-		s, err := parseSigner(&l.Draft.Anchors[i])
+		s, err := l.parseSigner(&l.Draft.Anchors[i])
 		if err != nil || s.Certificate.IsCA {
 			continue
 		}
@@ -97,7 +97,7 @@ func (d *Draft) inactiveAnchorsByAuthority() map[string][]*list.Anchor {
 // about the renewal cert; see review.BlocksRenewal.
 func selectRenewalBlockers(inactiveAnchors []*list.Anchor, cert *certs.Certificate) (blockers []*list.Anchor) {
 	for _, anchor := range inactiveAnchors {
-		if s, err := parseSigner(anchor); err != nil || review.BlocksRenewal(anchor, s.Certificate, cert) {
+		if oldCert, err := certs.Parse(anchor.Certificate); err != nil || review.BlocksRenewal(anchor, oldCert, cert) {
 			blockers = append(blockers, anchor)
 		}
 	}

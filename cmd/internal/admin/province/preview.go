@@ -21,13 +21,18 @@ const maxRefusalWarnings = 20
 
 // previewList calls PreviewList with the last published list.
 func (l *TrustList) previewList(doc *list.Document, now trust.Time) *signing.Preview {
-	return PreviewList(l.LastPublished(), doc, l.membership.NationalList, now)
+	return PreviewList(l.Evaluator, l.LastPublished(), doc, l.membership.NationalList, now)
 }
 
 // PreviewList shows a signer how doc differs from prev, which may be nil. nationalList must include
 // the province of doc. The preview warns about anchors that nodes will reject, that expire soon or
-// before the list does, or whose names suggest a different province.
-func PreviewList(prev, doc *list.Document, nationalList *national.Document, now trust.Time) *signing.Preview {
+// before the list does, or whose names suggest a different province. evaluator may be nil.
+func PreviewList(
+	evaluator *list.Evaluator,
+	prev, doc *list.Document,
+	nationalList *national.Document,
+	now trust.Time,
+) *signing.Preview {
 	oldList := &list.List{}
 	draft := draftFromList(doc)
 	if prev != nil {
@@ -39,7 +44,7 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		Title:      phrase.New("trust list %d of %s", doc.Number, doc.Province),
 		NextUpdate: doc.NextUpdate,
 	}
-	evaluation := list.Evaluate(doc, entry, nationalList.Roots)
+	evaluation := evaluator.Evaluate(doc, entry, nationalList.Roots)
 	changes := review.Compare(oldList, &doc.List)
 	changes.RecognizeSuccessors(evaluation)
 	catalogue := nationalList.TypeCatalogue()

@@ -38,6 +38,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -93,6 +94,13 @@ type Province struct {
 	State
 	*Membership
 	TrustList *TrustList
+
+	accessFile *access.TokenFile
+}
+
+func newProvince(dir string, state State) *Province {
+	accessFile := access.NewTokenFile(filepath.Join(dir, AccessFile))
+	return &Province{State: state, Membership: &Membership{dir: dir}, accessFile: accessFile}
 }
 
 func listKeyFile(i int) string { return fmt.Sprintf("keys/list-%d.pem", i+1) }
@@ -108,7 +116,7 @@ func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFi
 
 // Load reads the key directory dir. It does not decrypt any key.
 func Load(dir string) (*Province, error) {
-	p := &Province{Membership: &Membership{dir: dir}}
+	p := newProvince(dir, State{})
 	decode := func(text []byte) (any, error) {
 		return nil, strictjson.UnmarshalVersioned("key directory", text, 1, &p.State)
 	}

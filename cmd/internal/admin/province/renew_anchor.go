@@ -80,7 +80,7 @@ func (l *TrustList) findRenewedAnchor(id string) (*ListedSigner, error) {
 			id)
 	}
 
-	return parseSigner(anchor)
+	return l.parseSigner(anchor)
 }
 
 // CheckRenewable fails unless s is granted and cert is a different certificate. Unless force is set,

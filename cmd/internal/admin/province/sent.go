@@ -99,10 +99,13 @@ func (l *TrustList) IsBehind(doc *list.Document) bool {
 // isLocalList reports whether this directory created the list doc, and doc is the last published
 // list or a later one.
 func (l *TrustList) isLocalList(doc *list.Document) bool {
-	pending, _ := l.PendingList()
 	isLastPublished := l.LastPublished() != nil && l.LastPublished().Digest == doc.Digest
-	isPending := pending != nil && pending.Digest == doc.Digest
-	return l.wasSent(doc) || isLastPublished || isPending
+	if isLastPublished || l.wasSent(doc) {
+		return true
+	}
+
+	pending, _ := l.PendingList() // verifies the signatures of a list that may be large
+	return pending != nil && pending.Digest == doc.Digest
 }
 
 // HasPublishedInEpoch reports whether the directory has published a list in the current epoch, to

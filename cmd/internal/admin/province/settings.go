@@ -40,7 +40,7 @@ func (p *Province) LastSettings() (*settings.SignedDocument, error) {
 
 // DraftSettings returns the unnumbered province settings that access.yaml and settings.yaml yield.
 func (p *Province) DraftSettings() (doc settings.Document, err error) {
-	if doc.Access, err = access.ListPrincipals(p.AccessFilePath()); err != nil {
+	if doc.Access, err = p.accessFile.Principals(); err != nil {
 		return doc, err
 	}
 
@@ -199,7 +199,7 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.SignedD
 // ApplyAccessRemovals deletes from access.yaml the entries that were removed at the nodes, and
 // returns the removals that applied.
 func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, error) {
-	principals, err := access.ListPrincipals(p.AccessFilePath())
+	principals, err := p.accessFile.Principals()
 	if err != nil {
 		return nil, err
 	}

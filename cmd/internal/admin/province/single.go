@@ -103,7 +103,7 @@ func MarkForMove(
 		return markedAnchors, nil
 	}
 
-	pool := sync.OnceValue(func() *certs.Pool { return certs.NewPool(newList.Roots, parseCAs(anchors)) })
+	pool := sync.OnceValue(func() *certs.Pool { return certs.NewPool(newList.Roots, parseCAs(nil, anchors)) })
 	for i := range markedAnchors {
 		a := &markedAnchors[i]
 		if a.Single || !isNationalSingleSigner(pilotList, a.Certificate) {

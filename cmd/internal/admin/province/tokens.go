@@ -23,7 +23,7 @@ import (
 // A token may be absent on purpose, so renewals are ignored. So are anchors that were already in the
 // draft, unless their authority is in no signed list yet: its import may have been interrupted.
 func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []string, err error) {
-	principals, err := access.ListPrincipals(p.AccessFilePath())
+	principals, err := p.accessFile.Principals()
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (p *Province) CreateProfiles(dir string, principals []access.Principal, onP
 	}
 
 	writtenCount := 0
-	return access.AddPrincipals(p.AccessFilePath(), principals, func(principal access.Principal, token string) error {
+	return p.accessFile.Add(principals, func(principal access.Principal, token string) error {
 		onProgress(writtenCount)
 		writtenCount++
 		return p.WriteProfile(filepath.Join(dir, principal.Name+".profile"), principal.Name, token)
@@ -166,7 +166,7 @@ func (p *Province) IsProfileInUse(path string) bool { return p.NewProfileCheck()
 
 // NewProfileCheck returns a function like IsProfileInUse that reads the draft only once.
 func (p *Province) NewProfileCheck() func(path string) bool {
-	principals, listErr := access.ListPrincipals(p.AccessFilePath())
+	principals, listErr := p.accessFile.Principals()
 	return func(path string) bool {
 		oldProfile, err := profile.Read(path)
 		if err != nil {

@@ -223,7 +223,7 @@ func (r *run) signPendingList(publication *province.Publication) error {
 		return err
 	}
 
-	preview := PreviewList(r.Display, publication.TrustList, publication.PendingList, publication.NationalList)
+	preview := PreviewList(r.Display, nil, publication.TrustList, publication.PendingList, publication.NationalList)
 	if publication.TrustList != nil {
 		r.Signer.ShowComparedList(publication.TrustList)
 

@@ -95,7 +95,7 @@ func (r *run) signAndDeliverList(p *province.Province, beforeSigning func() erro
 }
 
 func (r *run) previewNextList(p *province.Province, nextList *list.Document) *signing.Preview {
-	preview := PreviewList(r.Display, p.TrustList.LastPublished(), nextList, p.NationalList)
+	preview := PreviewList(r.Display, p.TrustList.Evaluator, p.TrustList.LastPublished(), nextList, p.NationalList)
 	preview.Warnings = append(preview.Warnings, r.bundleInstallWarnings(p.TrustList.LastPublished(), nextList)...)
 	if _, isMoving, _ := p.UnfinishedMove(); isMoving { // an earlier check has reported any error
 		preview.Warnings = append(preview.Warnings,
@@ -129,9 +129,14 @@ func (r *run) raiseCoverageStarts(p *province.Province) {
 
 // PreviewList is province.PreviewList with a display of its progress, because it verifies the
 // certificate of every anchor.
-func PreviewList(d Display, prev, doc *list.Document, nationalList *national.Document) *signing.Preview {
+func PreviewList(
+	d Display,
+	evaluator *list.Evaluator,
+	prev, doc *list.Document,
+	nationalList *national.Document,
+) *signing.Preview {
 	defer d.ShowWait(phrase.New("checking %d anchors", len(doc.Anchors)))()
-	return province.PreviewList(prev, doc, nationalList, now())
+	return province.PreviewList(evaluator, prev, doc, nationalList, now())
 }
 
 // askForApproval shows a list to its signer, and asks for the passphrase and then for confirmation,

@@ -169,7 +169,7 @@ func (r moveRun) acceptList(file string, digest trust.Digest) error {
 			len(markedIDs)))
 	}
 
-	for _, warning := range rollout.PreviewList(display{r.cmd}, trustList, trustList, newList).Warnings {
+	for _, warning := range rollout.PreviewList(display{r.cmd}, nil, trustList, trustList, newList).Warnings {
 		cli.PrintHangingIndent(cli.PreviewPrinter(r.cmd), 0, "! %s", warning)
 	}
 

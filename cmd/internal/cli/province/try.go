@@ -42,6 +42,7 @@ func newTryCommand() *cobra.Command {
 		// the lock is not held while the samples are judged
 		err := cli.ProvinceKeyDir.RunLocked(c, *dir, func(p *province.Province) (err error) {
 			cfg.NationalList = p.NationalList
+			cfg.Evaluator = p.TrustList.Evaluator
 			cfg.ListInForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
 			return err
