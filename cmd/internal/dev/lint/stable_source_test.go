@@ -215,11 +215,18 @@ func (r *release) collectFormats() {
 
 func (r *release) collectProtocols() {
 	for name, messages := range stableProtocols {
-		id := strings.Trim(types.ExprString(r.value("federation/wire." + name).(*ast.CompositeLit).Elts[0]), `"`)
-		for message := range strings.FieldsSeq(messages) {
-			d := r.find("federation/wire." + message)
-			r.collectEncoding("protocol "+id+" "+message, d, d.node.(*ast.TypeSpec).Name)
+		for _, field := range r.value("federation/wire." + name).(*ast.CompositeLit).Elts[:2] { // ID and CompressedID
+			if id := strings.Trim(types.ExprString(field), `"`); id != "" {
+				r.collectMessages(id, messages)
+			}
 		}
+	}
+}
+
+func (r *release) collectMessages(protocolID, messages string) {
+	for message := range strings.FieldsSeq(messages) {
+		d := r.find("federation/wire." + message)
+		r.collectEncoding("protocol "+protocolID+" "+message, d, d.node.(*ast.TypeSpec).Name)
 	}
 }
 
