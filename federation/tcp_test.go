@@ -27,7 +27,7 @@ import (
 const testTimeout = 2 * time.Minute
 
 // waitFor waits for a condition in real time.
-func waitFor(t *testing.T, what string, condition func() bool) {
+func waitFor(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(testTimeout)
 	for !condition() {

@@ -109,8 +109,9 @@ func (l *meteredLink) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (w *listingWorld) newFollower(mirror *servedMirror, link *meteredLink) *files.Follower {
+	source := files.NewHTTPSource("http://upstream.example", &http.Client{Transport: link}, "")
 	return must(files.NewFollower(files.FollowerConfig{
-		Sources:              []files.Source{files.NewHTTPSource("http://upstream.example", &http.Client{Transport: link}, "")},
+		Sources:              []files.Source{source},
 		Registry:             mirror.Registry,
 		PinnedNationalDigest: w.world.NationalLists[0].Digest,
 		Clock:                w.world.clock,
