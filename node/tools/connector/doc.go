@@ -9,6 +9,7 @@
 //
 //	source    reads it from a database or an export
 //	snapshot  gives it to its authority
+//	memo      lets a comparison skip it if nothing about it has changed
 //	parse     turns it into the rows of licences and files
 //	compare   stores those that say something new as pending
 //	limit     holds an unusually large change for a person
@@ -46,6 +47,8 @@
 //   - A hold keeps pending rows from being sent until a person confirms them with a code. Meanwhile a hold mark, an
 //     event with the status "other", keeps each licence from passing. A hold is contained if the heartbeat goes on.
 //   - An orphan is a licence or file that the log keeps valid although no row accounts for it.
+//   - The memo has a record of what each row depended on at the last comparison. The journal names the subjects under
+//     which anything has been stored since then. A subject is dirty if a comparison must decide about it again.
 //   - A share is one authority's rows in a read of the table. A stray is a row of no connected authority.
 //   - A source is a table under the name that its heartbeats carry; an authority may have several. A state directory
 //     claims that name by choosing an instance number above all earlier ones, and announces it to the cluster, which

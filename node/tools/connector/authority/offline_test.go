@@ -77,6 +77,8 @@ type offlineAuthority struct {
 	logged strings.Builder
 	terms  rules.View
 	sent   []string // the events of the current step, except for listings without a date
+
+	skippedRows int // in the last comparison
 }
 
 func newOffline(t *testing.T) *offlineAuthority {
@@ -103,6 +105,7 @@ func newOffline(t *testing.T) *offlineAuthority {
 		OnParsed:       func(int) {},
 		TrackSending:   func(func() int) func() { return func() {} },
 		OnAudit: func(audit compare.Audit) {
+			n.skippedRows = audit.SkippedRows
 			if audit.Got != audit.Want {
 				t.Errorf("a comparison that skips rows finds\n%s\nwant\n%s", audit.Got, audit.Want)
 			}

@@ -56,7 +56,7 @@ func (n *offlineAuthority) loseState() {
 		w.Clear(table)
 	}
 
-	n.store.Record = state.Record{Number: n.store.Number}
+	n.store.Record = state.Record{Number: n.store.Number, JournalNumber: n.store.JournalNumber + 1}
 	trusttest.Must(0, w.Commit(false))
 }
 

@@ -148,13 +148,17 @@ func (m *Memo) ParseChanged(ctx context.Context, parse func(Visitor) error) erro
 			return err
 		}
 
-		skipsNothing := m.dirty.isEverything()
+		if m.dirty.isEverything() { // the scan has skipped no row
+			return rows.parseUnskipped(parse)
+		}
+
 		if err := rows.parseUnskipped(parse); err != nil {
 			return err
 		}
 
-		isClosed := !m.dirty.isEverything() && len(m.dirty.subjects) == prevDirtyCount
-		if skipsNothing || isClosed {
+		// A subject that has become dirty in this round may make a skipped row stale, which takes another scan.
+		hasDirtySetGrown := m.dirty.isEverything() || len(m.dirty.subjects) > prevDirtyCount
+		if !hasDirtySetGrown {
 			return nil
 		}
 	}

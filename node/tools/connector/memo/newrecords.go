@@ -27,9 +27,11 @@ func (m *Memo) RecordKey(r *rules.Row, tally Tally) error {
 	t := m.Trace
 	t.AddRow(r)
 
-	// For most keys, the records of the source rows behind r say all that there is to say.
-	hasOnlyOwnDependencies := len(t.subjects) == 1 && t.dueAt == t.firstEffectOf(r.EffectiveAt, r.ExpiresAt)
-	if !r.IsMissing && hasOnlyOwnDependencies && tally == (Tally{}) {
+	// The source rows behind r have records with its subject and its times. For most keys, there is nothing to add.
+	hasOtherSubjects := len(t.subjects) > 1
+	isDueEarlier := t.dueAt < t.firstEffectOf(r.EffectiveAt, r.ExpiresAt)
+	needsRecord := r.IsMissing || hasOtherSubjects || isDueEarlier || tally != Tally{}
+	if !needsRecord {
 		t.Reset()
 		return nil
 	}
@@ -55,10 +57,10 @@ func (m *Memo) record(f recordFields) error {
 // refreshPeriod is the time within which every record is due, so that the rules of a later release reach every row.
 const refreshPeriod = 7 * 24 * 3600
 
-// nextRefresh returns the first time after now at which it is the turn of a record. The turns go round the IDs in
-// order, so each comparison gets its share of them, and rewrites few blocks.
+// nextRefresh returns the next time at which the record with an ID is due in any case. Each ID has a fixed second in
+// the period. Neighbouring IDs have neighbouring seconds, so a comparison refreshes few blocks.
 func nextRefresh(id uint64, now trust.Time) trust.Time {
-	secondInPeriod, _ := bits.Mul64(id, refreshPeriod)
+	secondInPeriod, _ := bits.Mul64(id, refreshPeriod) // scales the range of all IDs down to that of the period
 	sinceLastTurn := (now - trust.Time(secondInPeriod)) % refreshPeriod
 	return now - sinceLastTurn + refreshPeriod
 }

@@ -52,7 +52,7 @@ func (m *Memo) Save(ctx context.Context) error {
 	return w.db.Finish(value, m.View)
 }
 
-// updateBlocks rewrites each block that has a stale record, or is the first with a number as high as a new record's ID.
+// updateBlocks rewrites, in ascending order, each block that has a stale record or that a new record belongs in.
 func (m *Memo) updateBlocks(ctx context.Context, w *blockWriter) error {
 	if m.dirty.isEverything() {
 		return m.replaceAllBlocks(ctx, w)
@@ -164,28 +164,49 @@ type blockWriter struct {
 	queued []record
 	block  []byte // is reused
 
-	// The stored block that the queued records replace. oldBlock is nil if there is none, or once it is deleted.
+	// The stored block that the queued records replace. oldBlock is nil if there is none, or it has been replaced.
 	oldNumber uint64
 	oldBlock  []byte
 }
 
-// add queues a record, which must stay unchanged until flush. If enough are queued, it writes the first as a block.
+// add queues a record, which must stay unchanged until flush. Once there are enough for two blocks, it writes the
+// first. It waits with that while the block would end between two records with the same ID.
 func (w *blockWriter) add(r record) error {
 	w.queued = append(w.queued, r)
-	count := len(w.queued) - recordsPerBlock // so many can go, and leave enough for another block
-	if count < recordsPerBlock || w.queued[count-1].id() == w.queued[count].id() {
+	if len(w.queued) < 2*recordsPerBlock {
 		return nil
 	}
 
-	return w.write(count)
+	end := len(w.queued) - recordsPerBlock
+	if w.queued[end-1].id() == w.queued[end].id() {
+		return nil
+	}
+
+	return w.write(end)
 }
 
 // flush writes all queued records.
 func (w *blockWriter) flush() error { return w.write(len(w.queued)) }
 
-// write stores the first count records as a block, unless there are none. It deletes the old block first.
+// write takes count records from the queue, and stores them as one block in place of any old block. With a count of 0,
+// it only deletes the old block.
 func (w *blockWriter) write(count int) error {
-	var number uint64
+	number, block := w.takeBlock(count)
+	if bytes.Equal(block, w.oldBlock) { // as for rows that are parsed in every comparison
+		w.oldBlock = nil
+		return nil
+	}
+
+	if err := w.deleteOldBlock(); err != nil || count == 0 {
+		return err
+	}
+
+	w.blocksSum += blockChecksum(number, block)
+	return w.db.SetBlock(number, block)
+}
+
+// takeBlock removes the first count records from the queue, and joins them. The result is valid until the next call.
+func (w *blockWriter) takeBlock(count int) (number uint64, block []byte) {
 	w.block = w.block[:0]
 	for _, r := range w.queued[:count] {
 		number = r.id()
@@ -193,23 +214,15 @@ func (w *blockWriter) write(count int) error {
 	}
 
 	w.queued = slices.Delete(w.queued, 0, count)
-	oldBlock := w.oldBlock
+	return number, w.block
+}
+
+func (w *blockWriter) deleteOldBlock() error {
+	if w.oldBlock == nil {
+		return nil
+	}
+
+	w.blocksSum -= blockChecksum(w.oldNumber, w.oldBlock)
 	w.oldBlock = nil
-	if bytes.Equal(w.block, oldBlock) { // as for rows that are parsed in every comparison
-		return nil
-	}
-
-	if oldBlock != nil {
-		w.blocksSum -= blockChecksum(w.oldNumber, oldBlock)
-		if err := w.db.DeleteBlock(w.oldNumber); err != nil {
-			return err
-		}
-	}
-
-	if count == 0 {
-		return nil
-	}
-
-	w.blocksSum += blockChecksum(number, w.block)
-	return w.db.SetBlock(number, w.block)
+	return w.db.DeleteBlock(w.oldNumber)
 }

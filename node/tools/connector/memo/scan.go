@@ -25,12 +25,13 @@ func (d *dirtySet) isEverything() bool { return d.subjects == nil }
 func (d *dirtySet) addEverything() { d.subjects = nil }
 
 func (d *dirtySet) add(subject state.ShortSubject) {
-	if len(d.subjects) >= d.maxSize {
-		d.addEverything()
+	if d.isEverything() {
+		return
 	}
 
-	if !d.isEverything() {
-		d.subjects[subject] = struct{}{}
+	d.subjects[subject] = struct{}{}
+	if len(d.subjects) > d.maxSize {
+		d.addEverything()
 	}
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"time"
@@ -17,8 +18,7 @@ import (
 // noteInJournal adds the subject of a row key to the entry of the next commit.
 func (b *Batch) noteInJournal(k rules.RowKey) {
 	subject := k[:shortSubjectBytes]
-	lastSubject := b.journalEntry[max(len(b.journalEntry)-shortSubjectBytes, 0):]
-	if string(lastSubject) != string(subject) { // a row's writes usually follow each other
+	if !bytes.HasSuffix(b.journalEntry, subject) { // a row's writes usually follow each other, and one note is enough
 		b.journalEntry = append(b.journalEntry, subject...)
 	}
 }
@@ -60,7 +60,8 @@ func (v *View) JournalNumber() uint64 {
 func (v *View) ReadJournal(first, last uint64, visit func(ShortSubject)) (isComplete bool) {
 	number := first
 	for entryNumber, entry := range v.numberedValues(tableJournal, first+1) {
-		if number++; entryNumber != number {
+		number++
+		if entryNumber != number {
 			return false
 		}
 
