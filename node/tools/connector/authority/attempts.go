@@ -28,13 +28,14 @@ type attempts struct {
 // delays no revocation for long. After any other failure, the authority drops out until the next comparison.
 func (a *Authority) finishAttempt(err error) {
 	hasLostRace := errors.Is(err, remote.ErrLogChanged)
+	retriesAtNextPoll := hasLostRace || remote.IsTransient(err)
 	a.agenda.awaitsRows = false
-	a.agenda.isDue = hasLostRace || remote.IsTransient(err)
-	a.attempts.hasDroppedOut = err != nil && !a.agenda.isDue
+	a.agenda.isDue = retriesAtNextPoll
+	a.attempts.hasDroppedOut = err != nil && !retriesAtNextPoll
 
 	if hasLostRace {
 		a.attempts.lostRaces++
-		if a.attempts.lostRaces >= MaxLostRaces {
+		if a.attempts.lostRaces >= MaxLostRaces { // only so many count as a failure
 			a.attempts.err = err
 		}
 
@@ -42,7 +43,7 @@ func (a *Authority) finishAttempt(err error) {
 	}
 
 	if errors.Is(err, remote.ErrApprovalRequired) {
-		a.session.PreferNextToken() // this one may be a person's
+		a.session.PreferNextToken() // the present one may be an officer's, whose changes need approval
 	}
 
 	a.logChangeOfFailure(err)

@@ -113,8 +113,7 @@ func (a *Authority) ApplyPoll(ctx context.Context, j *workers.Job, share snapsho
 	})
 }
 
-// storePoll makes the new rows of a poll pending, and advances the cursor. If the polls have found too many doubtful
-// names, it discards the comparison and returns remote.ErrLogChanged, so that the round starts again with a new one.
+// storePoll makes the new rows of a poll pending, and advances the cursor. See handleDoubts for remote.ErrLogChanged.
 func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapshot.Share) error {
 	if share.RowCount > maxShortJobRows {
 		j.MoveTo(a.longWorkKind())
@@ -147,14 +146,24 @@ func (a *Authority) storePoll(ctx context.Context, j *workers.Job, share snapsho
 	}
 
 	a.table.advanceCursor(share.Snapshot, changes.LatestChangeAt)
-	if doubts.HasLift && a.table.comparisonErr == nil {
+	return a.handleDoubts(doubts)
+}
+
+// handleDoubts asks for a comparison if a poll has found something that only the whole table can settle. If nothing may
+// be sent until then, it discards the last comparison and returns remote.ErrLogChanged, which starts the round again.
+func (a *Authority) handleDoubts(doubts compare.Doubts) error {
+	a.table.misnamedCount += doubts.MisnamedCount
+	if a.table.comparisonErr != nil { // comparisons are failing, so waiting for one would hold up the revocations
+		return nil
+	}
+
+	if doubts.HasLift {
 		a.agenda.requestsComparison = true
 	}
 
-	// Only a comparison shows whether these rows are additional, or have lost their proper names.
-	a.table.misnamedCount += doubts.MisnamedCount
+	// Rows with doubtful names may be additional, or may have replaced the rows with the proper names.
 	maxMissing := a.shared.Limits.AuthorityLimits(a.store.AcceptedRows).Missing
-	if a.table.misnamedCount > maxMissing && a.table.comparisonErr == nil {
+	if a.table.misnamedCount > maxMissing {
 		a.discardComparisons()
 		return remote.ErrLogChanged
 	}

@@ -30,9 +30,7 @@ func (a *Authority) sendChanges(ctx context.Context, j *workers.Job) error {
 		return err
 	}
 
-	isFirstLoad := a.store.IsFirstLoad() && !a.shared.IsDryRun // a dry run shows what the person would confirm
-	holdsEverything := sourceHold != nil && (isFirstLoad || sourceHold.TakenOver)
-	if holdsEverything {
+	if a.holdsEverything(sourceHold) {
 		a.hold = sourceHold
 		a.agenda.needsReconcile = true
 		return a.folder.RecordHold(sourceHold)
@@ -59,6 +57,19 @@ func (a *Authority) sendChanges(ctx context.Context, j *workers.Job) error {
 	}
 
 	return a.updateSummary()
+}
+
+// holdsEverything reports whether nothing at all may be sent until a person confirms the source's name. sourceHold is
+// the result of registerSource, and may be nil.
+func (a *Authority) holdsEverything(sourceHold *limit.Hold) bool {
+	switch {
+	case sourceHold == nil:
+		return false
+	case sourceHold.TakenOver:
+		return true
+	}
+
+	return a.store.IsFirstLoad() && !a.shared.IsDryRun // a dry run shows what the person would confirm
 }
 
 // refreshConfirmedCode reads the code that a person has confirmed.
@@ -130,11 +141,7 @@ func (a *Authority) reconcile(ctx context.Context, sourceHold *limit.Hold) (err 
 	}
 	defer func() { err = errors.Join(err, round.View.Close()) }()
 
-	logLevel := slog.LevelInfo
-	if a.store.IsFirstLoad() {
-		logLevel = a.shared.FirstLoadLevel
-	}
-
+	isFirstLoad := a.store.IsFirstLoad() // MassChange may end it
 	checker := a.newChecker()
 	if round.Hold, err = checker.MassChange(ctx, round.View, round.Now); err != nil {
 		return err
@@ -161,19 +168,28 @@ func (a *Authority) reconcile(ctx context.Context, sourceHold *limit.Hold) (err 
 		return err
 	}
 
+	a.logRound(ctx, receipt, reportedCount, isFirstLoad)
+	a.hold = hold
+	a.reportedCount = reportedCount
+	a.agenda.needsReconcile = hold.StopsHeartbeat()
+	return nil
+}
+
+// logRound logs the events that a round has sent, and the size of the report if that has changed.
+func (a *Authority) logRound(ctx context.Context, receipt send.Receipt, reportedCount int, isFirstLoad bool) {
+	level := slog.LevelInfo
+	if isFirstLoad {
+		level = a.shared.FirstLoadLevel
+	}
+
 	if receipt.EventCount > 0 {
-		a.log.Log(ctx, logLevel, "appended status events to the log",
+		a.log.Log(ctx, level, "appended status events to the log",
 			"sent", receipt.EventCount, "batch", receipt.LastBatchNumber)
 	}
 
 	if reportedCount != a.reportedCount && reportedCount > 0 {
 		a.log.Warn("the report lists rows that need attention", "rows", reportedCount, "file", a.folder.ReportPath())
 	}
-
-	a.hold = hold
-	a.reportedCount = reportedCount
-	a.agenda.needsReconcile = hold.StopsHeartbeat()
-	return nil
 }
 
 // sendAndReport sends the pending rows, and writes the report. That lists the held rows, and then the

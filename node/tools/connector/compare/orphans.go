@@ -157,44 +157,52 @@ func (f *orphanFinder) finish(ctx context.Context, emit func(*rules.Row) error) 
 // judgeCandidate takes the candidates with one key. It returns the row for finish to emit, or nil,
 // and reports whether the key belongs to an orphan that is still valid.
 func (f *orphanFinder) judgeCandidate(group []rules.Row) (change *rules.Row, isValid bool) {
-	v := f.view
-	key := group[0].Key
-
-	// If the key is not an orphan, the result is removal, which deletes the stored orphan. Both are nil if the store
-	// has none.
-	var stored, removal *rules.Row
+	var stored *rules.Row // the orphan that an earlier comparison has stored
 	if i := slices.IndexFunc(group, func(r rules.Row) bool { return r.IsOrphan }); i >= 0 {
 		stored = &group[i]
-		removal = &rules.Row{Key: key, IsOrphan: true}
 	}
 
-	hasRow := slices.ContainsFunc(group, func(r rules.Row) bool { return !r.IsMissing })
-	if hasRow {
-		return removal, false
+	isInTable := slices.ContainsFunc(group, func(r rules.Row) bool { return !r.IsMissing })
+	if isInTable {
+		return removalOf(stored), false
 	}
 
-	orphan, isOwn := v.OrphanRow(key, f.now)
+	orphan, isFromThisSource := f.view.OrphanRow(group[0].Key, f.now)
 	if orphan == nil {
-		return removal, false
+		return removalOf(stored), false
 	}
 
-	d := v.Decide(orphan, f.now)
+	return f.judgeOrphan(orphan, stored, isFromThisSource)
+}
+
+// judgeOrphan is judgeCandidate for a key that the log keeps without a row. orphan and isFromThisSource are the results
+// of rules.View.OrphanRow, and stored may be nil.
+func (f *orphanFinder) judgeOrphan(orphan, stored *rules.Row, isFromThisSource bool) (change *rules.Row, isValid bool) {
+	d := f.view.Decide(orphan, f.now)
 	isValid = d.Events != nil // the missing row needs an event only while the log keeps the key valid
-	isReported := stored != nil && v.LookupRow(state.TableProblems, key) != nil
+	isReported := stored != nil && f.view.LookupRow(state.TableProblems, orphan.Key) != nil
+	isStillPending := stored != nil && !isReported && stored.Name == orphan.Name // the name is that of its last event
 	switch {
-	case d.Problem == 0:
-		return removal, false
+	case d.Problem == 0: // the key needs no row after all
+		return removalOf(stored), false
 	case isReported && !isValid: // the log and the report are up to date
 		return nil, false
-	case stored != nil && !isReported && stored.Name == orphan.Name: // its event has not been sent yet
+	case isStillPending:
 		return orphan, isValid
-	}
-
-	// What a connector has written since the confirmation comes from another state directory with the
-	// same source name, which has the row.
-	if f.isConfirmed && isOwn {
-		return removal, false
+	case f.isConfirmed && isFromThisSource:
+		// This directory has dealt with all earlier orphans. So a second one with the same source name has written the
+		// event since then, and has the row.
+		return removalOf(stored), false
 	}
 
 	return orphan, isValid
+}
+
+// removalOf returns the row that deletes a stored orphan, or nil if stored is nil.
+func removalOf(stored *rules.Row) *rules.Row {
+	if stored == nil {
+		return nil
+	}
+
+	return &rules.Row{Key: stored.Key, IsOrphan: true, IsMissing: false}
 }

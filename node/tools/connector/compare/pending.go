@@ -20,24 +20,31 @@ type DropFunc func([]*rules.Row) error
 // StoreDifferences makes the rows of a comparison pending, unless a poll has stored a newer status meanwhile.
 // If it stores any, it starts a new pass; see state.Record.Pass.
 func StoreDifferences(ctx context.Context, store *state.Store, d *Differences, onDrop DropFunc) error {
-	return storeRows(ctx, store, d.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
-		r.SetReadTime(d.Read.AsOf.UnixMicro())
-		stored := w.lookup(r.Key)
-		prev := stored.latest()
-		wasFoundByPoll := r.IsOrphan && prev != nil && !prev.IsOrphan
-		if wasFoundByPoll || r.PredatesPolledStatus(prev, d.basis.Pass) {
-			return
-		}
+	return storeRows(ctx, store, d.Rows, onDrop, d.storeRow)
+}
 
-		next, hasChanged := w.inherit(r, stored)
-		if w.hasUnknownHoldMark(&next, stored) {
-			next.FirstSeenPass = w.pass // so that no earlier confirmation covers it
-		}
+// storeRow stores one row that the comparison has found to need attention.
+func (d *Differences) storeRow(w *pendingWriter, r *rules.Row) {
+	r.SetReadTime(d.Read.AsOf.UnixMicro())
+	stored := w.lookup(r.Key)
+	if d.isOvertakenByPoll(r, stored.latest()) {
+		return
+	}
 
-		// The comparison has found that the row needs attention, so it is written unless the same row is pending.
-		needsAttention := hasChanged || !state.IsSameRow(&next, stored.pending)
-		w.write(r, &next, stored, needsAttention)
-	})
+	next, hasChanged := w.inherit(r, stored)
+	if w.hasUnknownHoldMark(&next, stored) {
+		next.FirstSeenPass = w.pass // so that no earlier confirmation covers it
+	}
+
+	isPendingAlready := !hasChanged && state.IsSameRow(&next, stored.pending)
+	w.write(r, &next, stored, !isPendingAlready)
+}
+
+// isOvertakenByPoll reports whether a poll has stored something newer than r while the comparison ran. prev is the
+// stored row, or nil.
+func (d *Differences) isOvertakenByPoll(r, prev *rules.Row) bool {
+	hasOrphanGotRow := r.IsOrphan && prev != nil && !prev.IsOrphan
+	return hasOrphanGotRow || r.PredatesPolledStatus(prev, d.basis.Pass)
 }
 
 // A Poll is the rows of an authority that have changed.
@@ -58,27 +65,32 @@ type Doubts struct {
 // It returns what it has found but must leave to a comparison.
 func StorePoll(ctx context.Context, store *state.Store, poll Poll, onDrop DropFunc) (doubts Doubts, _ error) {
 	err := storeRows(ctx, store, poll.Rows, onDrop, func(w *pendingWriter, r *rules.Row) {
-		r.SetReadTime(poll.AsOf.UnixMicro())
-		stored := w.lookup(r.Key)
-		prev := stored.latest()
-
-		// A poll may have missed other rows of the licence, so not every row may replace the stored one.
-		mayReplace := r.PrepareIncremental(prev)
-		if !mayReplace {
-			doubts.HasLift = doubts.HasLift || isLift(r, prev)
-			return
-		}
-
-		if poll.IgnoresValidRows && r.Status == statuslog.StatusValid {
-			return
-		}
-
-		doubts.MisnamedCount += CountNewMisnamedRows(r, prev)
-		next, hasChanged := w.inherit(r, stored)
-		w.write(r, &next, stored, hasChanged)
+		poll.storeRow(w, r, &doubts)
 	})
 
 	return doubts, err
+}
+
+// storeRow stores one row of the poll if it is new and can be trusted, and adds to doubts.
+func (p Poll) storeRow(w *pendingWriter, r *rules.Row, doubts *Doubts) {
+	r.SetReadTime(p.AsOf.UnixMicro())
+	stored := w.lookup(r.Key)
+	prev := stored.latest()
+
+	// A poll may have missed other rows of the licence, so not every row may replace the stored one.
+	mayReplace := r.PrepareIncremental(prev)
+	if !mayReplace {
+		doubts.HasLift = doubts.HasLift || isLift(r, prev)
+		return
+	}
+
+	if p.IgnoresValidRows && r.Status == statuslog.StatusValid {
+		return
+	}
+
+	doubts.MisnamedCount += CountNewMisnamedRows(r, prev)
+	next, hasChanged := w.inherit(r, stored)
+	w.write(r, &next, stored, hasChanged)
 }
 
 // isLift reports whether r would let a licence pass again whose stored row is prev.
@@ -196,7 +208,8 @@ func (w *pendingWriter) inherit(r *rules.Row, stored storedVersions) (next rules
 }
 
 // hasUnknownHoldMark reports whether the log has a hold mark for r, although r is unchanged and this state directory
-// has reconciled it.
+// has reconciled it. A different directory must then have written the mark. r is a result of inherit, and so has the
+// present pass only if it has changed.
 func (w *pendingWriter) hasUnknownHoldMark(r *rules.Row, stored storedVersions) bool {
 	isOldAndReconciled := stored.pending == nil && r.FirstSeenPass != w.pass
 	return isOldAndReconciled && w.view.Decide(r, w.now).Effect.NeedsConfirmation

@@ -116,7 +116,8 @@ func isExemptFromLimit(v *state.View, r *rules.Row) bool {
 func (c *pendingCounts) addObsolete(r *rules.Row) {
 	c.archived.add(r)
 
-	// A row without a name is known by its line, so it seems to be replaced whenever it moves.
+	// A row without a name is known by its line. If it only moves, addFlaw counts it under the new line, so its absence
+	// from the old line must make up for that.
 	if r.IsUnnamed() {
 		c.misnamed -= compare.CountNewMisnamedRows(r, nil)
 	}
@@ -170,12 +171,17 @@ func (c *pendingCounts) addDefect(r *rules.Row, d *rules.Decision) {
 		c.Flawed++
 	}
 
-	switch d.Problem {
+	c.restore.noteLoss(r, d.Problem)
+}
+
+// noteLoss records it if the problem of a row shows that the table has lost something.
+func (s *restoreSigns) noteLoss(r *rules.Row, problem rules.Problem) {
+	switch problem {
 	case rules.ProblemMissing:
-		c.restore.lacksAnyRow = true
-		c.restore.lacksRegularRow = c.restore.lacksRegularRow || !r.MayBeMisnamed()
-	case rules.ProblemFinal:
-		c.restore.lacksFinalStatus = c.restore.lacksFinalStatus || r.FollowsAdverse
+		s.lacksAnyRow = true
+		s.lacksRegularRow = s.lacksRegularRow || !r.MayBeMisnamed()
+	case rules.ProblemFinal: // the log has a final status, and the row has none
+		s.lacksFinalStatus = s.lacksFinalStatus || r.FollowsAdverse // the table itself had shown it
 	}
 }
 
@@ -184,21 +190,28 @@ func (c *pendingCounts) addDefect(r *rules.Row, d *rules.Decision) {
 func (c *pendingCounts) addFlaw(r, reconciled *rules.Row, d *rules.Decision) {
 	c.misnamed += compare.CountNewMisnamedRows(r, reconciled)
 
-	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
-	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
-	hasLostExpiry := isValidFile && hadExpiry && r.StatedExpiry().IsZero()
+	hasLostExpiry := hasFileLostExpiry(r, reconciled)
 	if r.IsUnreadable() || hasLostExpiry {
 		c.garbled.add(r)
 	}
 
-	// A licence in force counts once. Its row has lost only the date if that is unreadable, which stops the licence,
-	// or if it is empty and nothing else stops the licence.
-	hasLostOnlyExpiry := hasLostExpiry && (r.HasBadExpires || !d.StopsLicence)
-	if hasLostOnlyExpiry {
+	// A licence in force counts once, as having lost either its date or its status.
+	switch {
+	case hasLostExpiry && r.HasBadExpires: // the unreadable date is what stops the licence
 		c.withoutExpiry.add(r)
-	} else if d.StopsLicence {
+	case d.StopsLicence:
 		c.unreadableInForce.add(r)
+	case hasLostExpiry:
+		c.withoutExpiry.add(r)
 	}
+}
+
+// hasFileLostExpiry reports whether r is about a valid file, and no longer states the expiry date that its previous
+// version had. reconciled is that version, or nil.
+func hasFileLostExpiry(r, reconciled *rules.Row) bool {
+	isValidFile := r.AffirmsFile && r.Status == statuslog.StatusValid
+	hadExpiry := reconciled != nil && !reconciled.StatedExpiry().IsZero()
+	return isValidFile && hadExpiry && r.StatedExpiry().IsZero()
 }
 
 // suggestsWrongQuery reports whether r has a flaw that a correct query would rarely return.

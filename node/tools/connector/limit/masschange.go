@@ -34,57 +34,70 @@ type Checker struct {
 // no other licence. If the table itself looks incomplete, all new rows are held, except for adverse
 // statuses within their budget: holding back a revocation is a risk too.
 func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time) (*Hold, error) {
+	prevRecord := c.Store.Record
+	if err := c.applyConfirmation(c.namedRowCount()); err != nil {
+		return nil, err
+	}
+
+	hold, err := c.findHold(ctx, v, now)
+	if err != nil || reflect.DeepEqual(c.Store.Record, prevRecord) {
+		return hold, err
+	}
+
+	return hold, c.Store.SaveRecord()
+}
+
+// findHold is MassChange after any confirmation has been applied. It updates the store's Record, but does not save it.
+func (c *Checker) findHold(ctx context.Context, v *state.View, now trust.Time) (*Hold, error) {
 	s := c.Store
-	prevRecord := s.Record
-	rowCount := c.namedRowCount()
-	if err := c.applyConfirmation(rowCount); err != nil {
-		return nil, err
-	}
-
-	s.CompletePass = max(s.CompletePass, s.ClearedPass)
-	newRows, err := countHeldRows(ctx, s, v, s.CompletePass, now)
+	hasOlderHold := s.CompletePass > s.ClearedPass // a complete table is cleared at once, unless some of its rows are held
+	newRows, looksComplete, err := c.acceptNewRows(ctx, v, now)
 	if err != nil {
 		return nil, err
 	}
 
-	looksComplete, err := c.checkNewRows(newRows, rowCount, now)
-	if err != nil {
-		return nil, err
-	}
-
-	if looksComplete {
-		s.CompletePass = s.Pass
-		s.AcceptedRows = rowCount
-	}
-
-	var held pendingCounts // old and new rows
-	hadHold := prevRecord.CompletePass > s.ClearedPass || newRows.wasHeldBefore
-	if !looksComplete || hadHold || c.isOverBudget() { // otherwise there can be none
+	// Counting all held rows, old and new, takes another scan. That is left out if there can be none.
+	var held pendingCounts
+	if !looksComplete || hasOlderHold || newRows.wasHeldBefore || c.isOverBudget() {
 		if held, err = countHeldRows(ctx, s, v, s.ClearedPass, now); err != nil {
 			return nil, err
 		}
 	}
 
-	heldChangeCount := held.Adverse + held.unreadable + held.Lifted
-	isClear := looksComplete && heldChangeCount == 0
-	if isClear {
-		s.ClearedPass = s.Pass
-	}
-
+	// If nothing is held, this frees the marks of an earlier hold.
 	hasRoomForMarks := c.Table.reserveMarks(s, held.markCount(looksComplete, s.IsFirstLoad()))
-	if !reflect.DeepEqual(s.Record, prevRecord) {
-		if err := s.SaveRecord(); err != nil {
-			return nil, err
-		}
-	}
-
-	if isClear {
+	if looksComplete && held.Adverse+held.unreadable+held.Lifted == 0 {
+		s.ClearedPass = s.Pass
 		return nil, nil
 	}
 
 	hold := c.newMassChangeHold(&held, &newRows, looksComplete)
 	hold.hasTooManyMarks = !hasRoomForMarks
 	return hold, nil
+}
+
+// acceptNewRows counts and checks the rows that have changed since the table last looked complete. If it looks complete
+// again, that is recorded, with its size.
+func (c *Checker) acceptNewRows(
+	ctx context.Context,
+	v *state.View,
+	now trust.Time,
+) (newRows pendingCounts, looksComplete bool, err error) {
+	s := c.Store
+	s.CompletePass = max(s.CompletePass, s.ClearedPass) // a table that a person has confirmed counts as complete
+	if newRows, err = countHeldRows(ctx, s, v, s.CompletePass, now); err != nil {
+		return newRows, false, err
+	}
+
+	rowCount := c.namedRowCount()
+	looksComplete, err = c.checkNewRows(newRows, rowCount, now)
+	if err != nil || !looksComplete {
+		return newRows, false, err
+	}
+
+	s.CompletePass = s.Pass
+	s.AcceptedRows = rowCount
+	return newRows, true, nil
 }
 
 // isOverBudget reports whether some pass has exceeded a budget, and nobody has confirmed it.
@@ -143,30 +156,44 @@ func (c *Checker) checkNewRows(counts pendingCounts, rowCount int, now trust.Tim
 	}
 
 	hasRoomForMarks := c.reserveNewMarks(&counts, limits)
+	if !hasRoomForMarks {
+		return false, nil
+	}
+
 	vanished := counts.vanishedCount(s.AcceptedRows - rowCount)
-	isPartOfTruncation := vanished > 0 && c.Signs.LooksTruncated
-	if !hasRoomForMarks || isPartOfTruncation {
+	isLossPlausible := c.chargeLoss(vanished, limits, now)
+	if !isLossPlausible {
 		return false, nil
 	}
 
-	isLossWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Missing: vanished}, limits, now)
-	if !isLossWithinLimit {
-		return false, nil
-	}
-
-	// Unreadable rows are charged as adverse changes, but only to the authority's budget and not to the table's,
-	// because they cause nothing that a repair cannot undo.
-	areFlawsWithinLimit := spend(&s.ChangeBudget, ChangeCounts{Adverse: counts.unreadable}, limits, now)
-	if !areFlawsWithinLimit {
-		s.HeldFlawsPass = s.Pass
-	}
-
+	// The table looks complete, but some kinds of change may still have to wait.
+	c.chargeOrHoldUnreadable(&counts, limits, now)
 	if counts.restore.looksRestored(vanished > 0) {
 		s.HeldLiftsPass = s.Pass
 		return true, nil
 	}
 
 	return true, c.chargeOrHoldLifts(&counts, limits, now)
+}
+
+// chargeLoss charges the licences in force that have vanished from the table to the authority's daily budget. It
+// reports false if they do not fit, or if the whole store looks truncated.
+func (c *Checker) chargeLoss(vanishedCount int, limits ChangeCounts, now trust.Time) (isPlausible bool) {
+	if vanishedCount > 0 && c.Signs.LooksTruncated {
+		return false
+	}
+
+	return spend(&c.Store.ChangeBudget, ChangeCounts{Missing: vanishedCount}, limits, now)
+}
+
+// chargeOrHoldUnreadable charges the unreadable rows to the authority's daily budget for adverse changes. If they do
+// not fit, it holds all such rows up to the current pass. The table's budget is not charged, because they cause nothing
+// that a repair cannot undo.
+func (c *Checker) chargeOrHoldUnreadable(counts *pendingCounts, limits ChangeCounts, now trust.Time) {
+	isCharged := spend(&c.Store.ChangeBudget, ChangeCounts{Adverse: counts.unreadable}, limits, now)
+	if !isCharged {
+		c.Store.HeldFlawsPass = c.Store.Pass
+	}
 }
 
 // checkFirstLoad reports whether a first load needs no confirmation as a whole. It charges no budget. If the log has

@@ -200,7 +200,7 @@ func (p *parser) isAffirmed(r *rules.Row) bool { return p.logView != nil && p.lo
 // identifier.VerbatimPrefix. The holder's licence is then likely to have a different one, which is not listed.
 func isProbablyMistyped(r *rules.Row) bool {
 	isIrregular := r.Flaw == rules.ProblemOddIdentifier || r.Flaw == rules.ProblemLowerVersions
-	return isIrregular && !strings.HasPrefix(r.Name, identifier.VerbatimPrefix)
+	return isIrregular && !isVerbatim(r.Name)
 }
 
 // isDerived reports whether r is only the licence key or a lower version of its source row.

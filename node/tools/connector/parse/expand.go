@@ -66,7 +66,7 @@ func (p *parser) emitFileRows(
 		}
 
 		if file.expiresBefore(&r) {
-			r.Flaw = max(r.Flaw, rules.ProblemFileExpiry)
+			r.AddFlaw(rules.ProblemFileExpiry)
 		}
 
 		if err := visit(r); err != nil {

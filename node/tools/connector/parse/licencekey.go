@@ -4,6 +4,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/sheet"
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/node/tools/connector/state"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -62,12 +63,10 @@ func (p *parser) parseLicenceKey(sourceRow *source.Row) (rules.Row, error) {
 	return r, err
 }
 
-// withStops wraps visit for a source row whose file contains an identifier. Such a licence has two names, its key and
-// that identifier, and an officer's action against one stops the other; see rules.View.Stops. If the key stops the
-// identifier, the licence's row is marked as stopped. If the identifier stops the key, a stopped row for the key
-// is added.
-//
-// The key of a row that has ended without a penalty may have passed to a new licence, so that row stops nothing.
+// A source row whose file contains an identifier gives its licence two names: that identifier, and the licence key.
+// An officer's action against either name stops the other, so that no copy of the licence passes; see rules.View.Stops.
+
+// withStops returns a function that passes the rows of such a source row on to visit, together with any stop.
 func (p *parser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (func(rules.Row) error, error) {
 	if p.logView == nil || !isUsableLicenceKey(sourceRow.Fields[source.ColumnLicenceKey]) {
 		return visit, nil
@@ -79,24 +78,35 @@ func (p *parser) withStops(sourceRow *source.Row, visit func(rules.Row) error) (
 	}
 
 	hasEndedWithoutPenalty := keyRow.Status.IsFinal() && !statement.CastsDoubt(keyRow.Status)
-	if hasEndedWithoutPenalty {
+	if hasEndedWithoutPenalty { // the key may have passed to a new licence
 		return visit, nil
 	}
 
-	isStoppedByKey := !keyRow.Status.IsFinal() && p.logView.Stops(&keyRow)
-	keyRow.IsStopped = true
-	return func(r rules.Row) error {
-		if r.IsUnnamed() || r.ImpliedByHigherVersion {
-			return visit(r)
-		}
+	return stopper{logView: p.logView, keyRow: keyRow, next: visit}.visit, nil
+}
 
-		if p.logView.Stops(&r) {
-			if err := visit(keyRow); err != nil {
-				return err
-			}
-		}
+// A stopper carries an officer's action from one name of a licence to the other.
+type stopper struct {
+	logView *state.View
+	keyRow  rules.Row
+	next    func(rules.Row) error
+}
 
-		r.IsStopped = isStoppedByKey
-		return visit(r)
-	}, nil
+// visit passes r on to s.next. Only the row of the identifier itself can stop the key, or be stopped by it.
+func (s stopper) visit(r rules.Row) error {
+	if r.IsUnnamed() || r.ImpliedByHigherVersion {
+		return s.next(r)
+	}
+
+	if identifierStopsKey := s.logView.Stops(&r); identifierStopsKey {
+		stoppedKeyRow := s.keyRow
+		stoppedKeyRow.IsStopped = true
+		if err := s.next(stoppedKeyRow); err != nil {
+			return err
+		}
+	}
+
+	hasTableEndedLicence := s.keyRow.Status.IsFinal()
+	r.IsStopped = !hasTableEndedLicence && s.logView.Stops(&s.keyRow)
+	return s.next(r)
 }

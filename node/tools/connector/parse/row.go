@@ -59,34 +59,35 @@ func (p *parser) parse(
 	}
 
 	if !isKnownStatus {
-		r.Flaw = max(r.Flaw, rules.ProblemUnknownStatus)
+		r.AddFlaw(rules.ProblemUnknownStatus)
 	}
 
-	if sourceRow.Malformed {
-		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
-		r.StatusChangedAt = rules.UnknownChangeTime
-		r.ExpiryChangedAt = rules.UnknownChangeTime
-	} else {
-		p.parseTimes(sourceRow, &r)
-	}
-
+	p.parseTimes(sourceRow, &r)
 	isFileOrUnnamed := r.Key.Kind() != statuslog.KindCredential
 	if isFileOrUnnamed && !p.wouldNodeAccept(r) { // the node would refuse the whole batch
-		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
+		r.AddFlaw(rules.ProblemMalformed)
 	}
 
-	if r.Flaw.LeavesStatusUnknown() { // the licence must not pass, but must not be ended for good either
-		r.Status = statuslog.StatusOther
-		r.EffectiveAt = 0
-		r.Reason = ""
-	}
-
+	dropUntrustedStatus(&r)
 	if r.IsUnnamed() {
-		r.Status = status      // the report shows it
 		r.SpellingChecksum = 1 // for such rows it is a count, which rules.MergeRows adds up
 	}
 
 	return r, nil
+}
+
+// dropUntrustedStatus gives r the status "other" if a flaw leaves its own in doubt. The licence then does not pass, but
+// is not ended for good either. An unnamed row causes no event, so it keeps its status for the report.
+func dropUntrustedStatus(r *rules.Row) {
+	if !r.Flaw.LeavesStatusUnknown() {
+		return
+	}
+
+	r.EffectiveAt = 0
+	r.Reason = ""
+	if !r.IsUnnamed() {
+		r.Status = statuslog.StatusOther
+	}
 }
 
 // parseStatus returns the status of a source row, and reports whether it is known. It never returns
@@ -171,59 +172,66 @@ func markUnnamed(r *rules.Row, sourceRow *source.Row) {
 // isPrintedNumber reports whether a value in the identifier column is really a 证照编号. Even a 证照标识
 // that breaks the standard has dots between its parts.
 func isPrintedNumber(text string) bool {
-	name, isVerbatim := strings.CutPrefix(text, identifier.VerbatimPrefix)
-	name = sheet.Compact(name)
+	name := sheet.Compact(strings.TrimPrefix(text, identifier.VerbatimPrefix))
 	if sheet.IsRoundedNumber(name) { // its dot is a decimal point, and no credential carries it
 		return true
 	}
 
-	return text != "" && !isVerbatim && !strings.Contains(name, ".")
+	return text != "" && !isVerbatim(text) && !strings.Contains(name, ".")
 }
 
-// resolveIdentifier returns the subject of an identifier under the oldest key, or zero. It follows
-// "Several keys" in docs/formats/writers.md.
+// resolveIdentifier takes the identifier in r.Name, and returns its subject under the oldest subject key; see "Several
+// keys" in docs/formats/writers.md. The result is zero if the identifier names no credential of this authority.
 //
-// The identifier is r.Name, which it normalises. It also sets r.Version, any flaw of the identifier, and r.Subjects
-// if there are several keys. The result is zero if the identifier is that of a different authority in the trust
-// list, or cannot name a credential.
+// It also normalises r.Name, and sets r.Version, r.Subjects and any flaw of the identifier.
 func (p *parser) resolveIdentifier(r *rules.Row) (trust.Subject, error) {
 	licence, name, isParsed := statustable.ParseIdentifier(r.Name)
 	r.Name = name
-
-	bareName, isVerbatim := strings.CutPrefix(r.Name, identifier.VerbatimPrefix)
 	r.Version = licence.Version
-	namesOtherAuthority := isParsed && licence.Issuer != p.authority.Authority
-	if namesOtherAuthority {
-		isListed, err := p.isListed(licence.Issuer)
+	if !isParsed {
+		return p.resolveIrregularIdentifier(r), nil
+	}
+
+	if licence.Issuer != p.authority.Authority {
+		isOtherAuthority, err := p.isListed(licence.Issuer)
 		if err != nil {
 			return trust.Subject{}, err
 		}
 
-		if isListed {
+		if isOtherAuthority {
 			r.Flaw = rules.ProblemOtherAuthority
 			return trust.Subject{}, nil
 		}
+
+		if licence.IsStandard() && !isVerbatim(r.Name) { // the unknown issuer may be a typing error
+			r.Flaw = rules.ProblemOddIdentifier
+		}
 	}
 
-	// An identifier that breaks the standard, or has an unknown issuer, may be mistyped. It is still used if a
-	// licence could carry it.
-	isIrregular := !isParsed || (namesOtherAuthority && licence.IsStandard())
-	switch {
-	case !isParsed && identifier.Check(identifier.VerbatimPrefix+bareName) != nil:
-		return trust.Subject{}, nil
-	case !isParsed && isPrintedNumber(r.Name): // a revocation under it would reach no credential
-		return trust.Subject{}, nil
-	case isIrregular && !isVerbatim: // with the prefix, the authority says that the identifier is right
+	return p.setSubjects(r, p.authority.Shared.CodeTypes[licence.Type]), nil
+}
+
+// resolveIrregularIdentifier is resolveIdentifier for an identifier that breaks the standard. That may be mistyped, but
+// is still used if a credential could carry it.
+func (p *parser) resolveIrregularIdentifier(r *rules.Row) trust.Subject {
+	bareName := strings.TrimPrefix(r.Name, identifier.VerbatimPrefix)
+	hasUsableCharacters := identifier.Check(identifier.VerbatimPrefix+bareName) == nil
+	if !hasUsableCharacters || isPrintedNumber(r.Name) { // a revocation under it would reach no credential
+		return trust.Subject{}
+	}
+
+	if statement.HasUnderivableLowerVersions(r.Name) {
+		r.Flaw = rules.ProblemLowerVersions
+	} else if !isVerbatim(r.Name) {
 		r.Flaw = rules.ProblemOddIdentifier
 	}
 
-	if !isParsed && statement.HasUnderivableLowerVersions(r.Name) {
-		r.Flaw = rules.ProblemLowerVersions
-	}
-
-	isIssuedAsCode := isParsed && p.authority.Shared.CodeTypes[licence.Type]
-	return p.setSubjects(r, isIssuedAsCode), nil
+	const isIssuedAsCode = false // the type is unknown
+	return p.setSubjects(r, isIssuedAsCode)
 }
+
+// isVerbatim reports whether name has the prefix by which an authority says that an odd identifier is right.
+func isVerbatim(name string) bool { return strings.HasPrefix(name, identifier.VerbatimPrefix) }
 
 // setSubjects returns the subject of r.Name under the oldest subject key. If there are several keys, it also sets
 // r.Subjects, starting with the one that a first event must use: the oldest for a type that is issued as a QR code,

@@ -14,26 +14,53 @@ import (
 
 // parseTimes sets the times of r, or the flaws that they cause.
 func (p *parser) parseTimes(sourceRow *source.Row, r *rules.Row) {
-	effectiveAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnEffective]), p.zone)
-	if err != nil { // the status may not be due yet, and the table could not undo a final one
-		r.HasBadEffective = true
-		r.Flaw = max(r.Flaw, rules.ProblemMalformed)
-		r.StatusChangedAt = rules.UnknownChangeTime
-		r.ExpiryChangedAt = rules.UnknownChangeTime
+	if sourceRow.Malformed {
+		markMalformed(r)
 		return
 	}
 
-	maxTime := p.now.Add(time.Duration(rules.MaxClockSkew) * time.Second)
+	effectiveAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnEffective]), p.zone)
+	if err != nil { // the status may not be due yet, and the table could not undo a final one
+		r.HasBadEffective = true
+		markMalformed(r)
+		return
+	}
+
 	if !effectiveAt.IsZero() {
 		r.EffectiveAt = trust.TimeOf(effectiveAt)
 	}
 
-	isLicenceOrFile := !r.IsUnnamed() && !r.IsLicenceKey()
+	if p.isInFuture(effectiveAt) && r.Status != statuslog.StatusValid {
+		r.AddFlaw(rules.ProblemFuture)
+	}
+
+	p.parseExpiry(sourceRow, r)
+	p.parseChangeTimes(sourceRow, r, effectiveAt)
+}
+
+// markMalformed flaws a row whose times cannot be trusted.
+func markMalformed(r *rules.Row) {
+	r.AddFlaw(rules.ProblemMalformed)
+	r.StatusChangedAt = rules.UnknownChangeTime
+	r.ExpiryChangedAt = rules.UnknownChangeTime
+}
+
+// isInFuture allows for a source whose clock is ahead.
+func (p *parser) isInFuture(t time.Time) bool {
+	return t.After(p.now.Add(time.Duration(rules.MaxClockSkew) * time.Second))
+}
+
+// parseExpiry sets the expiry date of r, or the flaw that it causes.
+func (p *parser) parseExpiry(sourceRow *source.Row, r *rules.Row) {
+	isValid := r.Status == statuslog.StatusValid
 	switch expires, err := statement.ParseExpiry(sheet.Fold(sourceRow.Fields[source.ColumnExpires]), p.zone); {
-	case errors.Is(err, statement.ErrNoExpiry):
+	case errors.Is(err, statement.ErrNoExpiry): // the cell is empty
 	case err != nil:
-		r.HasBadExpires = isLicenceOrFile && r.Status == statuslog.StatusValid // see rules.Row.InheritFrom
-		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+		r.AddFlaw(rules.ProblemBadTime)
+
+		// A valid licence or file may really have expired, and HasBadExpires keeps it from passing.
+		isLicenceOrFile := !r.IsUnnamed() && !r.IsLicenceKey()
+		r.HasBadExpires = isValid && isLicenceOrFile
 	case expires == statuslog.NoExpiry:
 		r.IsPermanent = true
 	default:
@@ -41,32 +68,24 @@ func (p *parser) parseTimes(sourceRow *source.Row, r *rules.Row) {
 	}
 
 	// Most files do not state their expiry date in a form that nodes can read, so the row must.
-	if r.AffirmsFile && r.Status == statuslog.StatusValid && r.IsExpiryUnknown() {
-		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+	if r.AffirmsFile && isValid && r.IsExpiryUnknown() {
+		r.AddFlaw(rules.ProblemBadTime)
 	}
-
-	if effectiveAt.After(maxTime) && r.Status != statuslog.StatusValid {
-		r.Flaw = max(r.Flaw, rules.ProblemFuture)
-	}
-
-	p.parseChangeTimes(sourceRow, r, effectiveAt, maxTime)
 }
 
-// parseChangeTimes sets the times at which the status and the expiry date of r have changed. If the source has no
-// column for them, effectiveAt stands in for the first; a time that stays zero is left to rules.Row.SetReadTime.
-// A time after maxTime is in the future, and is not used.
-func (p *parser) parseChangeTimes(sourceRow *source.Row, r *rules.Row, effectiveAt, maxTime time.Time) {
+// parseChangeTimes sets the times at which the status and the expiry date of r have changed. A time that the source
+// does not show stays zero, and rules.Row.SetReadTime fills it in later. effectiveAt may be zero.
+func (p *parser) parseChangeTimes(sourceRow *source.Row, r *rules.Row, effectiveAt time.Time) {
 	switch changedAt, err := statement.ParseTime(sheet.Fold(sourceRow.Fields[source.ColumnChangedAt]), p.zone); {
-	case err != nil, changedAt.After(maxTime):
+	case err != nil, p.isInFuture(changedAt):
 		r.HasBadChanged = true
+		r.AddFlaw(rules.ProblemBadTime)
 		r.StatusChangedAt = rules.UnknownChangeTime
-		r.Flaw = max(r.Flaw, rules.ProblemBadTime)
+		r.ExpiryChangedAt = rules.UnknownChangeTime
 	case sourceRow.HasChangedColumn: // an empty cell gives a time before 1970, and so counts as unknown
 		r.StatusChangedAt = max(changedAt.UnixMicro(), rules.UnknownChangeTime)
-	case !effectiveAt.IsZero() && !effectiveAt.After(maxTime):
+		r.ExpiryChangedAt = r.StatusChangedAt
+	case !effectiveAt.IsZero() && !p.isInFuture(effectiveAt): // that time says nothing about the expiry date
 		r.StatusChangedAt = effectiveAt.UnixMicro()
-		return // that time says nothing about the expiry date
 	}
-
-	r.ExpiryChangedAt = r.StatusChangedAt
 }

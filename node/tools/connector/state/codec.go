@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
@@ -148,84 +149,103 @@ func appendTrailer(b []byte, r *rules.Row) []byte {
 }
 
 // decodeRow is the inverse of appendRow. The result does not refer to b.
-func decodeRow(b []byte) (r rules.Row, err error) {
-	b = b[copy(r.Key[:], b):]
-	readVarint := func() int64 {
-		n, size := binary.Varint(b)
-		if size <= 0 {
-			err = errCorruptState
-			return 0
-		}
+func decodeRow(b []byte) (r rules.Row, _ error) {
+	d := rowDecoder{rest: b}
+	d.readBytes(r.Key[:])
 
-		b = b[size:]
-		return n
-	}
-
-	flags := readVarint()
+	flags := d.readVarint()
 	for i, flag := range boolFields(&r) {
 		*flag = flags&(1<<i) != 0
 	}
 
 	r.Version = int((flags >> versionShift) & packedFieldMask)
-	r.Status = statuslog.Status(readVarint())
-	r.Flaw = rules.Problem(readVarint())
-	r.EffectiveAt = trust.Time(readVarint())
-	r.ExpiresAt = trust.Time(readVarint())
-	r.StatusChangedAt = readVarint()
-	r.HighWaterMark = readVarint()
-	r.FirstSeenPass = uint64(readVarint())
-	r.LastAgreedBatch = uint64(readVarint())
-	r.SpellingChecksum = readVarint()
-	earlierSubjectCount := readVarint()
+	r.Status = statuslog.Status(d.readVarint())
+	r.Flaw = rules.Problem(d.readVarint())
+	r.EffectiveAt = trust.Time(d.readVarint())
+	r.ExpiresAt = trust.Time(d.readVarint())
+	r.StatusChangedAt = d.readVarint()
+	r.HighWaterMark = d.readVarint()
+	r.FirstSeenPass = uint64(d.readVarint())
+	r.LastAgreedBatch = uint64(d.readVarint())
+	r.SpellingChecksum = d.readVarint()
+	earlierSubjectCount := d.readVarint()
 	for _, text := range stringFields(&r) {
-		size := readVarint()
-		if size < 0 || size > int64(len(b)) {
-			return r, errCorruptState
-		}
-
-		*text = string(b[:size])
-		b = b[size:]
+		*text = d.readString()
 	}
 
 	if flags&hasReplacedKeyFlag != 0 {
-		b = b[copy(r.ReplacedKeySubject[:], b):]
+		d.readBytes(r.ReplacedKeySubject[:])
 	}
 
 	if flags&hasRangeDigestFlag != 0 {
-		b = b[copy(r.RangeDigest[:], b):]
+		d.readBytes(r.RangeDigest[:])
 	}
 
-	// The four lists of subjects follow each other. The last has no count, and ends where too few bytes remain.
-	licenceSubjectCount := (flags >> licenceSubjectCountShift) & packedFieldMask
-	versionSubjectCount := flags >> versionSubjectCountShift
-	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
-		switch {
-		case int64(len(r.LicenceSubjects)) < licenceSubjectCount:
-			r.LicenceSubjects = append(r.LicenceSubjects, trust.Subject(b))
-		case int64(len(r.VersionSubjects)) < versionSubjectCount:
-			r.VersionSubjects = append(r.VersionSubjects, trust.Subject(b))
-		case int64(len(r.EarlierRangeSubjects)) < earlierSubjectCount:
-			r.EarlierRangeSubjects = append(r.EarlierRangeSubjects, trust.Subject(b))
-		default:
-			r.Subjects = append(r.Subjects, trust.Subject(b))
-		}
-	}
-
-	// The rest is the trailer, which may be empty or have only its byte of flags; see appendTrailer.
-	for i, flag := range trailingBoolFields(&r) {
-		*flag = len(b) > 0 && b[0]&(1<<i) != 0
-	}
-
+	r.LicenceSubjects = d.readSubjects((flags >> licenceSubjectCountShift) & packedFieldMask)
+	r.VersionSubjects = d.readSubjects(flags >> versionSubjectCountShift)
+	r.EarlierRangeSubjects = d.readSubjects(earlierSubjectCount)
+	r.Subjects = d.readSubjects(math.MaxInt64) // all the rest, because the trailer is shorter than a subject
+	d.readTrailer(&r)
 	dropStoredRemarks(&r)
-	r.ExpiryChangedAt = r.StatusChangedAt
-	if len(b) > 1 {
-		b = b[1:]
-		r.PreviousStatus = statuslog.Status(readVarint())
-		r.ExpiryChangedAt += readVarint()
-		r.ExpiryHighWaterMark = readVarint()
+	return r, d.err
+}
+
+// A rowDecoder reads the parts of an encoded row in order.
+type rowDecoder struct {
+	rest []byte
+	err  error // errCorruptState once a part was unreadable
+}
+
+func (d *rowDecoder) readBytes(target []byte) { d.rest = d.rest[copy(target, d.rest):] }
+
+func (d *rowDecoder) readVarint() int64 {
+	n, size := binary.Varint(d.rest)
+	if size <= 0 {
+		d.err = errCorruptState
+		return 0
 	}
 
-	return r, err
+	d.rest = d.rest[size:]
+	return n
+}
+
+func (d *rowDecoder) readString() string {
+	size := d.readVarint()
+	if size < 0 || size > int64(len(d.rest)) {
+		d.err = errCorruptState
+		return ""
+	}
+
+	text := string(d.rest[:size])
+	d.rest = d.rest[size:]
+	return text
+}
+
+// readSubjects reads maxCount subjects, or as many as are left. It returns nil for none.
+func (d *rowDecoder) readSubjects(maxCount int64) (subjects []trust.Subject) {
+	var subject trust.Subject
+	for int64(len(subjects)) < maxCount && len(d.rest) >= len(subject) {
+		d.readBytes(subject[:])
+		subjects = append(subjects, subject)
+	}
+
+	return subjects
+}
+
+// readTrailer is the inverse of appendTrailer. r.StatusChangedAt must be set.
+func (d *rowDecoder) readTrailer(r *rules.Row) {
+	var flags [1]byte // zero if the trailer is empty
+	d.readBytes(flags[:])
+	for i, flag := range trailingBoolFields(r) {
+		*flag = flags[0]&(1<<i) != 0
+	}
+
+	r.ExpiryChangedAt = r.StatusChangedAt
+	if len(d.rest) > 0 { // see trailingNumbers
+		r.PreviousStatus = statuslog.Status(d.readVarint())
+		r.ExpiryChangedAt += d.readVarint()
+		r.ExpiryHighWaterMark = d.readVarint()
+	}
 }
 
 // IsSameRow reports whether storing r would not change stored, which may be nil.
