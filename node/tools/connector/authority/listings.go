@@ -58,18 +58,20 @@ func (a *Authority) hasListingsToSend() bool {
 
 // mayTakeTurn reports whether listings would delay nothing else now.
 //
-// A turn reads its batches back from the log, after which the authority needs a newer read of the table to send
-// its changes; see canSend. So each turn must be followed by a poll, and without polls, no turn may overlap a
-// comparison. A turn does not itself need canSend, which never holds if every poll has something to send.
+// A turn reads the log, after which the authority may send its changes only once it has read the table again; see
+// tableCopy.canSend. So a turn must never come between those two reads, and must not follow another turn directly.
 func (a *Authority) mayTakeTurn() bool {
 	switch {
-	case !a.hasListingsToSend(), a.agenda.awaitsRows, a.agenda.isDue:
+	case !a.hasListingsToSend():
+		return false
+	case a.agenda.awaitsRows, a.agenda.isDue: // a poll is about to send changes, which go first
 		return false
 	case a.table.canPoll():
-		return a.table.storedID >= a.turns.minSnapshotID
+		hasPolledSinceLastTurn := a.table.storedID >= a.turns.minSnapshotID
+		return hasPolledSinceLastTurn
 	}
 
-	return !a.agenda.awaitsComparison
+	return !a.agenda.awaitsComparison // without polls, a running comparison is the next read of the table
 }
 
 // sendBacklog sends batches of listings until none is left or the deadline has passed.

@@ -30,10 +30,11 @@ const (
 	checksumBytes = 4
 )
 
-// The numbers of leading fields to save.
+// The numbers of leading fields to save. Only a row that has yet to be routed needs its authority.
 const (
 	fieldsForParsing = int(source.ColumnAuthority)
 	fieldsForRouting = int(source.ColumnAuthority) + 1
+	maxSavedFields   = fieldsForRouting
 )
 
 var errCorruptCopy = errors.New("the saved copy of the table is corrupt")
@@ -99,7 +100,7 @@ func (s savedRow) decode(row *source.Row) error {
 
 	text := string(s.content) // one allocation for all fields
 	offset := flagsBytes + checksumBytes
-	for i := range fieldsForRouting {
+	for i := range maxSavedFields {
 		if flags&(1<<i) == 0 {
 			continue
 		}
