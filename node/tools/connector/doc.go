@@ -3,9 +3,9 @@
 // is valid only if the log lists it, so the connector lists every valid row.
 //
 // The connector is a reconciler. In its state directory it keeps a copy of the authority's events
-// and a copy of the table, so its memory does not grow with the table. Each pass updates both
-// copies, in that order, and sends the difference. A row travels through these packages, and each
-// imports only earlier ones:
+// and a copy of the table, so a row takes only a few bytes of memory, and only during a comparison.
+// Each pass updates both copies, in that order, and sends the difference. A row travels through these
+// packages, and each imports only earlier ones:
 //
 //	source    reads it from a database or an export
 //	snapshot  gives it to its authority

@@ -15,4 +15,7 @@
 //   - A missing expiry date never means permanent, and an outdated date extends nothing.
 //   - An officer's status under one name of a licence stops its other name (see View.Stops).
 //   - What another source of the authority has stated is protected like a person's statement.
+//
+// A comparison skips unchanged rows for up to a week. A change here or in package parse that corrects a wrong
+// "valid" must therefore raise the revision in package memo.
 package rules
