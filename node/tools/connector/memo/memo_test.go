@@ -31,6 +31,7 @@ const day = 24 * 3600
 // A world compares a toy table. A row such as "a+b/x" gives rows to the keys a and b, and has the type x.
 type world struct {
 	t     *testing.T
+	db    *state.DB
 	store *state.Store
 	dir   string
 	now   trust.Time
@@ -46,7 +47,9 @@ func newWorld(t *testing.T, rows ...string) *world {
 	db := trusttest.Must(state.Open(dir))
 	t.Cleanup(func() { db.Close() })
 	store := trusttest.Must(db.OpenStore("", statuslog.DefaultSource))
-	return &world{t: t, store: store, dir: dir, now: 1_800_000_000, rows: rows, expiry: map[string]trust.Time{}}
+	w := &world{t: t, db: db, store: store, dir: dir, now: 1_800_000_000, rows: rows}
+	w.expiry = map[string]trust.Time{}
+	return w
 }
 
 func subjectOf(key string) trust.Subject { return trust.Subject(sm3.Sum([]byte(key))) }
@@ -355,8 +358,12 @@ func TestUnsettledKeyIsDecidedEveryTime(t *testing.T) {
 		return Tally{}
 	}
 	w.compare()
+	before := w.db.BytesWritten()
 	w.assertParses("a")
 	w.assertParses("a")
+	if written := w.db.BytesWritten() - before; written > 0 {
+		t.Errorf("comparisons with the same result write %d bytes, want 0", written)
+	}
 }
 
 func TestSkippedRowsAndKeysAreCounted(t *testing.T) {

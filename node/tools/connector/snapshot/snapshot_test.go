@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -170,6 +171,21 @@ func TestSharesKeepTheirRows(t *testing.T) {
 	}
 }
 
+// The rows of a database have no lines, and a poll's few rows need no file.
+func TestSmallShareOfDatabase(t *testing.T) {
+	s := readExport(t, "", SingleRouter{})
+	errBadRow := errors.New("bad row")
+	visit := func(*source.Row) error { return errBadRow }
+	if err := s.ShareOf("").Visit(t.Context(), visit); err != nil {
+		t.Errorf("Visit() without rows = %v", err)
+	}
+
+	trusttest.Must(0, s.add("", new(source.Row)))
+	if err := s.ShareOf("").Visit(t.Context(), visit); fmt.Sprint(err) != "bad row" || !s.spillFile.IsEmpty() {
+		t.Errorf("Visit() = %v with a file: %t, want %v and none", err, !s.spillFile.IsEmpty(), errBadRow)
+	}
+}
+
 func TestTruncatedSourceRowIsCorrupt(t *testing.T) {
 	var row source.Row
 	row.Fields[source.ColumnChangedAt] = "2020-01-01"
@@ -177,6 +193,15 @@ func TestTruncatedSourceRowIsCorrupt(t *testing.T) {
 	for size := range len(data) {
 		if _, _, err := cutSavedRow(data[:size]); !errors.Is(err, errCorruptCopy) {
 			t.Errorf("cutSavedRow() of %d of %d bytes = %v, want %v", size, len(data), err, errCorruptCopy)
+		}
+	}
+
+	for name, data := range map[string][]byte{
+		"a line number that never ends": bytes.Repeat([]byte{0xff}, 20),
+		"no room for the flags":         {0, 1, 0, 0, 0, 0},
+	} {
+		if _, _, err := cutSavedRow(data); !errors.Is(err, errCorruptCopy) {
+			t.Errorf("cutSavedRow() with %s = %v, want %v", name, err, errCorruptCopy)
 		}
 	}
 

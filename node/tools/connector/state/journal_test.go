@@ -66,6 +66,33 @@ func TestJournalSurvivesRestartButNotDowngrade(t *testing.T) {
 	}
 }
 
+func TestJournalWithMisplacedEntryIsIncomplete(t *testing.T) {
+	s := openJournalStore(t)
+	first := s.JournalNumber
+	w := s.NewBatch()
+	w.set(tableJournal, numberKey(first+2), make([]byte, shortSubjectBytes))
+	s.JournalNumber++
+	trusttest.Must(0, w.Commit(false))
+	if _, isComplete := readJournal(s, first); isComplete {
+		t.Error("the journal counts as complete, although its entry has the wrong number")
+	}
+}
+
+func TestSideBatchCommitsOnlyWhenLargeOrFlushed(t *testing.T) {
+	s := openJournalStore(t)
+	w := s.NewMemoWriter()
+	trusttest.Must(0, w.Flush()) // with nothing to write
+	for _, step := range []struct{ size, wantBlocks int }{{1, 0}, {maxBatchBytes, 2}} {
+		trusttest.Must(0, w.SetBlock(uint64(step.size), make([]byte, step.size)))
+		v := s.NewView()
+		if got := v.CountRows(tableMemoBlocks, 10); got != step.wantBlocks {
+			t.Errorf("after a block of %d bytes, %d are stored, want %d", step.size, got, step.wantBlocks)
+		}
+
+		trusttest.Must(0, v.Close())
+	}
+}
+
 func TestScopeSelectsRowsAndEvents(t *testing.T) {
 	s := openJournalStore(t)
 	w := s.NewBatch()
