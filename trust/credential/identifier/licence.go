@@ -52,7 +52,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 		}
 	}
 
-	addDefectIf(strings.Join(parts[:5], ".") != RootOID, WrongRoot)
+	addDefectIf(!strings.HasPrefix(s, RootOID+"."), WrongRoot)
 	addDefectIf(
 		len(typeCode) != typeCodeLength || !isBase36(typeCode) || !isDigits(typeCode[usccLength:]),
 		MalformedType,

@@ -14,18 +14,31 @@ const VerbatimPrefix = "verbatim:"
 // Canonical returns the canonical spelling of a licence identifier: with upper-case ASCII letters,
 // with its root, and without VerbatimPrefix. It validates nothing; see Check.
 func Canonical(text string) string {
-	text = strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' {
-			return r - ('a' - 'A')
-		}
-
-		return r
-	}, strings.TrimPrefix(text, VerbatimPrefix))
+	text = toUpperASCII(strings.TrimPrefix(text, VerbatimPrefix))
 	if strings.Count(text, ".") == 4 { // type, issuer, serial, version and check character
 		return RootOID + "." + text
 	}
 
 	return text
+}
+
+// toUpperASCII capitalises a to z, and no other letter.
+func toUpperASCII(text string) string {
+	for i := range len(text) {
+		if text[i] >= 'a' { // nearly no identifier has such a byte, and strings.Map is slow
+			return strings.Map(toUpperASCIIRune, text)
+		}
+	}
+
+	return text
+}
+
+func toUpperASCIIRune(r rune) rune {
+	if 'a' <= r && r <= 'z' {
+		return r - ('a' - 'A')
+	}
+
+	return r
 }
 
 // Check returns a Malformed refusal unless text is a spelling of a licence identifier, a complete

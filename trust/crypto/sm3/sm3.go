@@ -35,10 +35,13 @@ func Sum(parts ...[]byte) trust.Digest {
 // New returns a streaming SM3 hash. The hash is not safe for concurrent use.
 func New() hash.Hash { return sm3.New() }
 
+// NewHMAC returns a streaming HMAC; see HMAC. After Reset, it is faster than a new one.
+func NewHMAC(key []byte) hash.Hash { return hmac.New(sm3.New, key) }
+
 // HMAC returns the HMAC-SM3 of the concatenated parts. It accepts a key of any length and hashes
 // keys above 64 bytes first. The caller must ensure that the key is long enough.
 func HMAC(key []byte, parts ...[]byte) [32]byte {
-	h := hmac.New(sm3.New, key)
+	h := NewHMAC(key)
 	for _, part := range parts {
 		h.Write(part)
 	}

@@ -1,6 +1,8 @@
 package statuslog
 
 import (
+	"hash"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -30,8 +32,13 @@ func HandleSubject(handle []byte) trust.Subject {
 // IdentifierHandle returns the handle of the licence with an identifier, in any spelling (see
 // identifier.Canonical). The province's subject key prevents enumeration of serials and ID numbers.
 func IdentifierHandle(key []byte, id string) [HandleSize]byte {
-	sum := sm3.HMAC(key, []byte(identifierPrefix), []byte(identifier.Canonical(id)))
-	return [HandleSize]byte(sum[:])
+	return identifierHandle(sm3.NewHMAC(key), id)
+}
+
+// identifierHandle takes an HMAC with the subject key, to which nothing has been written.
+func identifierHandle(mac hash.Hash, id string) [HandleSize]byte {
+	mac.Write([]byte(identifierPrefix + identifier.Canonical(id)))
+	return [HandleSize]byte(mac.Sum(nil))
 }
 
 // IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its

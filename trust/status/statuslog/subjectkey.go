@@ -56,6 +56,16 @@ func (k *SubjectKey) Subject(identifier string) trust.Subject {
 	return IdentifierSubject(k.secret[:], identifier)
 }
 
+// NewSubjectFunc returns a function like Subject that is faster for many identifiers, but not safe for concurrent use.
+func (k *SubjectKey) NewSubjectFunc() func(identifier string) trust.Subject {
+	mac := sm3.NewHMAC(k.secret[:])
+	return func(identifier string) trust.Subject {
+		mac.Reset()
+		handle := identifierHandle(mac, identifier)
+		return HandleSubject(handle[:])
+	}
+}
+
 // FileSubject returns the subject of a signed range; see the function FileSubject.
 func (k *SubjectKey) FileSubject(signedRange trust.Digest) trust.Subject {
 	return FileSubject(k.secret[:], signedRange)

@@ -27,6 +27,13 @@ func TestSubjectKey(t *testing.T) {
 		t.Error("Subject is another one than IdentifierSubject")
 	}
 
+	subjectOf := k.NewSubjectFunc()
+	for _, id := range []string{"1.2.a", "1.2.b", "1.2.A"} {
+		if got, want := subjectOf(id), k.Subject(id); got != want {
+			t.Errorf("NewSubjectFunc()(%q) = %s, want %s", id, got, want)
+		}
+	}
+
 	k.Bytes()[0]++
 	if *again != *k {
 		t.Error("a change of what Bytes returned changes the key")

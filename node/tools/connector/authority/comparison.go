@@ -77,6 +77,7 @@ func (a *Authority) newComparison() *Comparison {
 		basis: compare.Basis{
 			Pass:             a.store.Pass,
 			OrphansConfirmed: a.store.OrphansConfirmed,
+			IsFirstLoad:      a.store.IsFirstLoad(),
 			IsDryRun:         a.shared.IsDryRun,
 		},
 	}

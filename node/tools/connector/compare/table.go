@@ -21,6 +21,7 @@ import (
 type Basis struct {
 	Pass             uint64 // any later pass is that of a poll during the comparison
 	OrphansConfirmed bool   // as in state.Record
+	IsFirstLoad      bool   // as in state.Store
 	IsDryRun         bool   // every listing must then be shown, so none goes to the backlog
 }
 
@@ -52,7 +53,14 @@ type Config struct {
 func Table(ctx context.Context, cfg Config) (*Differences, error) {
 	v := cfg.Parse.Store.NewView()
 	now := trust.TimeOf(time.Now())
-	m := memo.Load(memo.Config{Store: cfg.Parse.Store, View: v, Share: cfg.Share, Now: now, Terms: cfg.terms(v, now)})
+	m := memo.Load(memo.Config{
+		Store:        cfg.Parse.Store,
+		View:         v,
+		Share:        cfg.Share,
+		Now:          now,
+		Terms:        cfg.terms(v, now),
+		IsDisposable: cfg.Basis.IsFirstLoad || cfg.Basis.IsDryRun, // every row is about to change, or the state is a copy
+	})
 	defer m.Close()
 
 	d, err := cfg.findDifferences(ctx, m)
@@ -60,10 +68,7 @@ func Table(ctx context.Context, cfg Config) (*Differences, error) {
 		return nil, errors.Join(err, v.Close())
 	}
 
-	if isWorthSaving(d) {
-		err = m.Save(ctx)
-	}
-
+	err = m.Save(ctx)
 	if err == nil && cfg.OnAudit != nil {
 		err = cfg.audit(ctx, m, d)
 	}
@@ -74,12 +79,6 @@ func Table(ctx context.Context, cfg Config) (*Differences, error) {
 	}
 
 	return d, nil
-}
-
-// isWorthSaving reports whether the memo of a comparison can spare the next one any work. That is not so after a first
-// load, for example, because the next must decide again about each row that has needed attention.
-func isWorthSaving(d *Differences) bool {
-	return d.Rows.Len() <= memo.MaxDirtySubjects(d.Read.Counts.Rows)
 }
 
 // terms returns the memo.Config.Terms of the comparison.

@@ -57,6 +57,8 @@ type Config struct {
 	Now   trust.Time
 	// Terms spells out all that parsing and deciding depend on, apart from the row, the subjects and the clock.
 	Terms string
+	// IsDisposable is set if no later comparison could use the new records. None is then made.
+	IsDisposable bool
 }
 
 // A Memo serves one comparison, which first calls ParseChanged, then decides about the keys in Scope, and then calls

@@ -38,6 +38,8 @@ type world struct {
 	terms string
 	rows  []string
 
+	isDisposable bool
+
 	expiry map[string]trust.Time           // of the rows with a key
 	decide func(m *Memo, key string) Tally // may be nil
 }
@@ -115,6 +117,7 @@ func (w *world) compare() (result outcome) {
 	m := Load(Config{Store: w.store, View: v, Share: s.ShareOf(""), Now: w.now, Terms: w.terms})
 	defer m.Close()
 
+	m.IsDisposable = w.isDisposable
 	parsedKeys := map[string]bool{}
 	trusttest.Must(0, m.ParseChanged(ctx, func(visitRows Visitor) error {
 		return visitRows(ctx, func(row *source.Row) error {
@@ -277,6 +280,16 @@ func TestEveryCorruptByteCausesFullComparison(t *testing.T) {
 	}
 }
 
+func TestDisposableMemoLeavesTheStoredOne(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.compare()
+	w.write("a")
+	w.isDisposable = true
+	w.assertParses("a")
+	w.isDisposable = false
+	w.assertParses("a")
+}
+
 func TestScopeHasKeysWithoutRows(t *testing.T) {
 	w := newWorld(t, "a", "b", "c")
 	w.compare()
@@ -405,7 +418,7 @@ func numberedRows(count int) (rows []string) {
 }
 
 func TestLargeChangeCausesFullComparison(t *testing.T) {
-	rowCount := 2 * MaxDirtySubjects(0)
+	rowCount := 2 * maxDirtySubjects(0)
 	w := newWorld(t, numberedRows(rowCount)...)
 	w.compare()
 	for _, count := range []int{rowCount / 2, rowCount/2 + 1} {

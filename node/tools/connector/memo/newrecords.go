@@ -43,6 +43,10 @@ func (m *Memo) RecordKey(r *rules.Row, tally Tally) error {
 func (m *Memo) record(f recordFields) error {
 	defer m.Trace.Reset()
 
+	if m.IsDisposable {
+		return nil
+	}
+
 	f.dueAt = min(m.Trace.dueAt, nextRefresh(f.id, m.Now))
 	typeIndex, hasTypeIndex := m.typeIndex(f.tally.TypeCode)
 	if !hasTypeIndex || f.tally.TypeCount < math.MinInt16 { // the record has no room for its tally

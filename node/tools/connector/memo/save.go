@@ -23,6 +23,10 @@ func blockChecksum(number uint64, block []byte) uint64 { return xxhash.Sum64(blo
 
 // Save replaces the stale records by the new ones. The comparison must have finished without an error.
 func (m *Memo) Save(ctx context.Context) error {
+	if m.IsDisposable {
+		return nil
+	}
+
 	w := &blockWriter{db: m.Store.NewMemoWriter(), blocksSum: m.blocksSum}
 	if err := m.updateBlocks(ctx, w); err != nil {
 		return err

@@ -12,12 +12,12 @@ type dirtySet struct {
 	maxSize  int
 }
 
-// MaxDirtySubjects returns the number above which everything counts as dirty in a share of rowCount rows. A larger set
+// maxDirtySubjects returns the number above which everything counts as dirty in a share of rowCount rows. A larger set
 // would save less time than its memory is worth.
-func MaxDirtySubjects(rowCount int) int { return max(rowCount/2, 10_000) }
+func maxDirtySubjects(rowCount int) int { return max(rowCount/2, 10_000) }
 
 func newDirtySet(rowCount int) dirtySet {
-	return dirtySet{subjects: map[state.ShortSubject]struct{}{}, maxSize: MaxDirtySubjects(rowCount)}
+	return dirtySet{subjects: map[state.ShortSubject]struct{}{}, maxSize: maxDirtySubjects(rowCount)}
 }
 
 func (d *dirtySet) isEverything() bool { return d.subjects == nil }

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/snapshot"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/connector/state"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // Config holds what the meaning of a row depends on.
@@ -97,7 +98,7 @@ func (cfg *Config) Terms() string {
 
 // newParser returns a parser without logView and isListed.
 func newParser(cfg Config) *parser {
-	return &parser{
+	p := &parser{
 		authority:   cfg.Authority,
 		subjectKeys: cfg.Authority.Shared.SubjectKeys,
 		sourceName:  cfg.SourceName,
@@ -105,5 +106,12 @@ func newParser(cfg Config) *parser {
 		zone:        cfg.Zone,
 		now:         time.Now(),
 		store:       cfg.Store,
+
+		expiryByCell: map[string]trust.Time{},
 	}
+	for _, key := range p.subjectKeys {
+		p.subjectFuncs = append(p.subjectFuncs, key.NewSubjectFunc())
+	}
+
+	return p
 }

@@ -24,15 +24,18 @@ import (
 
 // A parser converts the source rows of one read into the connector's rows.
 type parser struct {
-	authority   *remote.Authority
-	subjectKeys []*statuslog.SubjectKey // those of the authority
-	sourceName  string
-	statusWords source.StatusWords
-	zone        *time.Location
-	now         time.Time
-	store       *state.Store                         // for its file records
-	logView     *state.View                          // nil if the log has no events
-	isListed    func(authority string) (bool, error) // whether the trust list has an anchor for it
+	authority    *remote.Authority
+	subjectKeys  []*statuslog.SubjectKey                 // those of the authority
+	subjectFuncs []func(identifier string) trust.Subject // one for each of subjectKeys
+	sourceName   string
+	statusWords  source.StatusWords
+	zone         *time.Location
+	now          time.Time
+	store        *state.Store                         // for its file records
+	logView      *state.View                          // nil if the log has no events
+	isListed     func(authority string) (bool, error) // whether the trust list has an anchor for it
+
+	expiryByCell map[string]trust.Time // see expiryOf
 }
 
 // parse converts a source row. It fails only on a configuration error, which is likely to affect
@@ -238,11 +241,11 @@ func isVerbatim(name string) bool { return strings.HasPrefix(name, identifier.Ve
 // and otherwise the current one.
 func (p *parser) setSubjects(r *rules.Row, isIssuedAsCode bool) trust.Subject {
 	if len(p.subjectKeys) == 1 {
-		return p.subjectKeys[0].Subject(r.Name)
+		return p.subjectFuncs[0](r.Name)
 	}
 
-	for _, k := range p.subjectKeys {
-		r.Subjects = append(r.Subjects, k.Subject(r.Name))
+	for _, subjectOf := range p.subjectFuncs {
+		r.Subjects = append(r.Subjects, subjectOf(r.Name))
 	}
 
 	oldestSubject := r.Subjects[len(p.subjectKeys)-1]

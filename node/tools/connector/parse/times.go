@@ -2,6 +2,7 @@ package parse
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/base/sheet"
@@ -53,7 +54,7 @@ func (p *parser) isInFuture(t time.Time) bool {
 // parseExpiry sets the expiry date of r, or the flaw that it causes.
 func (p *parser) parseExpiry(sourceRow *source.Row, r *rules.Row) {
 	isValid := r.Status == statuslog.StatusValid
-	switch expires, err := statement.ParseExpiry(sheet.Fold(sourceRow.Fields[source.ColumnExpires]), p.zone); {
+	switch expires, err := p.expiryOf(sourceRow.Fields[source.ColumnExpires]); {
 	case errors.Is(err, statement.ErrNoExpiry): // the cell is empty
 	case err != nil:
 		r.AddFlaw(rules.ProblemBadTime)
@@ -71,6 +72,23 @@ func (p *parser) parseExpiry(sourceRow *source.Row, r *rules.Row) {
 	if r.AffirmsFile && isValid && r.IsExpiryUnknown() {
 		r.AddFlaw(rules.ProblemBadTime)
 	}
+}
+
+// maxRememberedExpiries is about the number of days in 50 years.
+const maxRememberedExpiries = 20_000
+
+// expiryOf is statement.ParseExpiry for a cell. It remembers the readable dates, because a table repeats them.
+func (p *parser) expiryOf(cell string) (trust.Time, error) {
+	if expires, isKnown := p.expiryByCell[cell]; isKnown {
+		return expires, nil
+	}
+
+	expires, err := statement.ParseExpiry(sheet.Fold(cell), p.zone)
+	if err == nil && len(p.expiryByCell) < maxRememberedExpiries {
+		p.expiryByCell[strings.Clone(cell)] = expires // cell may point into a large buffer
+	}
+
+	return expires, err
 }
 
 // parseChangeTimes sets the times at which the status and the expiry date of r have changed. A time that the source

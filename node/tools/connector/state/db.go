@@ -87,8 +87,8 @@ func newPebbleOptions(disk vfs.FS, failure *stateFailure) *pebble.Options {
 		MemTableSize:       memTableBytes,
 		FormatMajorVersion: pebbledb.Format,
 
-		L0CompactionThreshold: 8,
-		L0StopWritesThreshold: 24,
+		L0CompactionThreshold: 16,
+		L0StopWritesThreshold: 32,
 	}
 	options.Levels[0].BlockSize = 16 << 10           // the lower levels inherit it
 	options.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
