@@ -290,7 +290,7 @@ func (h *storeHistory) startAgain() {
 	h.sleep(h.comparisonTime + 3*time.Second)
 }
 
-// killConnector restarts the connector from the files as they are while it runs. They lack the last writes without sync.
+// killConnector restarts the connector from a copy of its files as it runs, which misses the last unsynced writes.
 func (h *storeHistory) killConnector() {
 	h.record("the connector is killed")
 	image := h.dir + "-image"

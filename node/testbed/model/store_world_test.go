@@ -181,7 +181,7 @@ type storeWorld struct {
 	events           map[string][]statuslog.Event // by authority
 	heartbeats       map[string][]statuslog.Heartbeat
 	onHeartbeat      func(statuslog.Heartbeat) // called with mu held
-	onCompared       func()                    // called with mu held, when a comparison has stored its memo but not yet its result
+	onCompared       func()                    // called with mu held, between storing a memo and its result
 	outcome          connector.PassOutcome
 	passErr, runErr  error
 }

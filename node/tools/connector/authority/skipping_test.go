@@ -47,10 +47,10 @@ func TestComparisonSkipsOnlyWhatCannotHaveChanged(t *testing.T) {
 		want        string
 		wantSkipped int
 	}{
-		"no change":                  {before: "a,valid b,revoked c2,valid", wantSkipped: 7},
-		"a silent revocation":        {before: "a,valid", after: "a,revoked", want: "revoked", wantSkipped: 4},
-		"a deleted row":              {before: "ab,valid", after: "b,valid", want: "other [missing]", wantSkipped: 5},
-		"a contradicting second row": {before: "a,valid", after: "a,valid a,revoked", want: "other [twice]", wantSkipped: 4},
+		"no change":           {before: "a,valid b,revoked c2,valid", wantSkipped: 7},
+		"a silent revocation": {before: "a,valid", after: "a,revoked", want: "revoked", wantSkipped: 4},
+		"a deleted row":       {before: "ab,valid", after: "b,valid", want: "other [missing]", wantSkipped: 5},
+		"a contradiction":     {before: "a,valid", after: "a,valid a,revoked", want: "other [twice]", wantSkipped: 4},
 		"a higher version": {
 			before: "a,valid", after: "a,valid a2,valid", want: "superseded valid", wantSkipped: 4,
 		},

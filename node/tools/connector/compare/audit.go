@@ -42,8 +42,9 @@ func (cfg *Config) audit(ctx context.Context, m *memo.Memo, d *Differences) erro
 
 // describe spells out all that the authority goes on to use, with a line for each row.
 func (d *Differences) describe(ctx context.Context) (string, error) {
-	text := fmt.Appendf(nil, "%+v, %d orphans, %d in the backlog, census %+v, status words: %v\n",
-		d.Read.Counts, d.OrphanCount, d.BacklogCount, d.Read.Census.Summary(), d.Read.CheckStatusWords())
+	read := d.Read
+	text := fmt.Appendln(nil, read.Counts, d.OrphanCount, d.BacklogCount)
+	text = fmt.Appendln(text, read.Census.Summary(), read.CheckStatusWords())
 	for group, err := range d.Rows.Groups(ctx) {
 		if err != nil {
 			return "", err

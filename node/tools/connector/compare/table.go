@@ -59,7 +59,7 @@ func Table(ctx context.Context, cfg Config) (*Differences, error) {
 		Share:        cfg.Share,
 		Now:          now,
 		Terms:        cfg.terms(v, now),
-		IsDisposable: cfg.Basis.IsFirstLoad || cfg.Basis.IsDryRun, // every row is about to change, or the state is a copy
+		IsDisposable: cfg.Basis.IsFirstLoad || cfg.Basis.IsDryRun, // all rows will change, or the state is a copy
 	})
 	defer m.Close()
 

@@ -69,7 +69,7 @@ func TestWhatAnUnchangedRowNeeds(t *testing.T) {
 		want   string
 	}{
 		{"only its listing", state.TableReconciled, keep, Basis{}, oneLicence, "0 rows, 1 listings"},
-		{"a dry run shows the listing", state.TableReconciled, keep, Basis{IsDryRun: true}, oneLicence, "1 rows, 0 listings"},
+		{"a dry run", state.TableReconciled, keep, Basis{IsDryRun: true}, oneLicence, "1 rows, 0 listings"},
 		{"a pending row is left to its round", state.TablePending, keep, Basis{}, oneLicence, "1 rows, 0 listings"},
 		{
 			"a missing row has expired", state.TableReconciled,

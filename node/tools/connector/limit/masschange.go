@@ -50,7 +50,7 @@ func (c *Checker) MassChange(ctx context.Context, v *state.View, now trust.Time)
 // findHold is MassChange after any confirmation has been applied. It updates the store's Record, but does not save it.
 func (c *Checker) findHold(ctx context.Context, v *state.View, now trust.Time) (*Hold, error) {
 	s := c.Store
-	hasOlderHold := s.CompletePass > s.ClearedPass // a complete table is cleared at once, unless some of its rows are held
+	hasOlderHold := s.CompletePass > s.ClearedPass // a complete table is cleared at once, unless it has held rows
 	newRows, looksComplete, err := c.acceptNewRows(ctx, v, now)
 	if err != nil {
 		return nil, err

@@ -221,7 +221,7 @@ func TestWhatIsParsedAgain(t *testing.T) {
 		{"the clock is set back further", func(w *world) { w.now -= rules.MaxClockSkew + 1 }, everything},
 		{"a week has passed", func(w *world) { w.now += refreshPeriod }, everything},
 		{"the terms have changed", func(w *world) { w.terms = "a new subject key" }, everything},
-		{"a release with a new revision", func(w *world) { w.editHeader(func(h *header) { h.Revision++ }) }, everything},
+		{"a new revision", func(w *world) { w.editHeader(func(h *header) { h.Revision++ }) }, everything},
 		{"the log was reset", (*world).resetLog, everything},
 		{"the log was reset, and written again", func(w *world) { w.resetLog(); w.write("z") }, everything},
 		{"a journal entry is lost", func(w *world) {
@@ -434,7 +434,7 @@ func TestLargeChangeCausesFullComparison(t *testing.T) {
 	}
 
 	if result := w.compare(); len(result.parsed) != len(w.rows) || result.skipped.Rows > 0 {
-		t.Errorf("the comparison parses %d and skips %d of %d rows", len(result.parsed), result.skipped.Rows, len(w.rows))
+		t.Errorf("parsed %d and skipped %d of %d rows", len(result.parsed), result.skipped.Rows, len(w.rows))
 	}
 
 	w.assertParses("")
@@ -460,7 +460,8 @@ func TestRefreshIsSpreadOverItsPeriod(t *testing.T) {
 	for range refreshPeriod / day {
 		w.now += day
 		count := len(w.compare().parsed)
-		if total += count; count < 70 || count > 130 {
+		total += count
+		if count < 70 || count > 130 {
 			t.Errorf("a day refreshes %d of 700 rows, want about 100", count)
 		}
 	}
@@ -549,7 +550,8 @@ func checkOutcome(t *testing.T, name string, rows []string, changedKeys map[stri
 
 	slices.Sort(want)
 	if !slices.Equal(result.parsed, want) || !maps.Equal(result.skipped.Types, wantTypes) {
-		t.Fatalf("%s: parses %q and skips %v, want %q and %v", name, result.parsed, result.skipped.Types, want, wantTypes)
+		t.Fatalf("%s: parses %q and skips %v, want %q and %v",
+			name, result.parsed, result.skipped.Types, want, wantTypes)
 	}
 
 	if result.scope.IsEverything || (len(changedKeys) == 0 && len(want) > 0) {

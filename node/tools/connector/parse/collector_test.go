@@ -99,7 +99,8 @@ func TestProgressCoversEveryRow(t *testing.T) {
 	cfg.OnParsed = func(count int) { reports = append(reports, count) }
 
 	plainRows := strings.Repeat(licenceOf(localAuthority)+",,valid,长期\n", rowsPerReport+10)
-	export := "identifier,digest,status,expires\n" + plainRows + "," + statement.FormatRange(trust.Digest{1}) + ",valid,长期"
+	fileRow := "," + statement.FormatRange(trust.Digest{1}) + ",valid,长期"
+	export := "identifier,digest,status,expires\n" + plainRows + fileRow
 	for _, want := range [][]int{{0, rowsPerReport, 10, 1}, {rowsPerReport + 11}} { // the second comparison skips all
 		reports = nil
 		parseExport(t, cfg, export)

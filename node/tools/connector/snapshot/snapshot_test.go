@@ -234,7 +234,8 @@ func TestFingerprintCoversAllButTheLine(t *testing.T) {
 		}
 
 		seen[fingerprint] = true
-		if row.Line = 1000; fingerprintOf(row) != fingerprint {
+		row.Line = 1000
+		if fingerprintOf(row) != fingerprint {
 			t.Errorf("the fingerprint of %+v depends on its line", row)
 		}
 	}

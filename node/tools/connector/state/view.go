@@ -93,6 +93,7 @@ func (v *View) forEachValue(table Table, k rules.RowKey, visit func(keySuffix, v
 		for it.SeekGE(v.keyBuf); it.Valid() && bytes.HasPrefix(it.Key(), v.keyBuf); it.Next() {
 			visit(it.Key()[len(v.keyBuf):], it.Value())
 		}
+
 	case it.Valid() && bytes.Equal(it.Key(), v.keyBuf): // the rules often ask for the same row again
 		visit(nil, it.Value())
 	case it.SeekPrefixGE(v.keyBuf): // SeekGE would step over all deleted keys that follow
