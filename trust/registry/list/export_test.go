@@ -22,6 +22,9 @@ func (e *Evaluator) AssumeSigner(cert, signer *certs.Certificate) {
 	e.signersByCert[cert] = signer.CanonicalKeyID()
 }
 
+// EvaluationCount counts the lists that e has really evaluated.
+func (e *Evaluator) EvaluationCount() int { return len(e.evaluations) }
+
 // SignerCount counts the certificates whose signer e remembers.
 func (e *Evaluator) SignerCount() int { return len(e.signersByCert) }
 
