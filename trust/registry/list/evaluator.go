@@ -14,8 +14,8 @@ import (
 // sign. Its results equal those of Evaluate.
 //
 // Versions that differ only in what an evaluation ignores, such as dates and coverage, are evaluated once. Otherwise it
-// reuses what follows from a certificate's bytes: its fields, and which key signed it. It never forgets anything, and so
-// suits a command but not a node.
+// reuses what follows from a certificate's bytes: its fields, and which key signed it. It never forgets anything, and
+// so suits a command but not a node.
 //
 // The zero value is ready to use, and a nil Evaluator remembers nothing. It is not safe for concurrent use.
 type Evaluator struct {
