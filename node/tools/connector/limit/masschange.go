@@ -58,7 +58,8 @@ func (c *Checker) findHold(ctx context.Context, v *state.View, now trust.Time) (
 
 	// Counting all held rows, old and new, takes another scan. That is left out if there can be none.
 	var held pendingCounts
-	if !looksComplete || hasOlderHold || newRows.wasHeldBefore || c.isOverBudget() {
+	hadHold := hasOlderHold || newRows.wasHeldBefore
+	if !looksComplete || hadHold || c.isOverBudget() {
 		if held, err = countHeldRows(ctx, s, v, s.ClearedPass, now); err != nil {
 			return nil, err
 		}

@@ -30,7 +30,8 @@ func (m *Memo) RecordKey(r *rules.Row, tally Tally) error {
 	// The source rows behind r have records with its subject and its times. For most keys, there is nothing to add.
 	hasOtherSubjects := len(t.subjects) > 1
 	isDueEarlier := t.dueAt < t.firstEffectOf(r.EffectiveAt, r.ExpiresAt)
-	needsRecord := r.IsMissing || hasOtherSubjects || isDueEarlier || tally != Tally{}
+	hasMoreDependencies := hasOtherSubjects || isDueEarlier
+	needsRecord := r.IsMissing || hasMoreDependencies || tally != Tally{}
 	if !needsRecord {
 		t.Reset()
 		return nil
