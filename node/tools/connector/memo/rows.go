@@ -43,8 +43,8 @@ func (x *rowIndex) load(ctx context.Context) error {
 	return err
 }
 
-// sortEntries sorts entries whose fingerprints agree above the byte at shift. It is a radix sort in place, which takes
-// a third of the time of slices.SortFunc.
+// sortEntries sorts entries whose fingerprints agree above the byte at shift. It is a radix sort in place, because
+// slices.SortFunc alone takes a tenth of a comparison.
 func sortEntries(entries []indexEntry, shift int) {
 	if len(entries) < 64 || shift < 0 {
 		slices.SortFunc(entries, func(a, b indexEntry) int { return cmp.Compare(a.fingerprint(), b.fingerprint()) })
