@@ -39,7 +39,8 @@ func linkWithKbps(kbits int64) memnet.Link {
 	return memnet.Link{BitsPerSecond: kbits * 1000, Latency: 15 * time.Millisecond}
 }
 
-// revokeMany appends batches of revocations to the log of a cluster, and returns their size in bytes.
+// revokeMany appends batches of revocations to the log of a cluster. It returns the bytes of their
+// subjects, which cannot be compressed and so are the least that a transfer of the log needs.
 func revokeMany(t *testing.T, ctx context.Context, f *nodetest.Federation, cluster, batchCount int) (size int64) {
 	t.Helper()
 	authority := f.Provinces[f.Clusters[cluster].Province].Authorities[0]
@@ -56,7 +57,7 @@ func revokeMany(t *testing.T, ctx context.Context, f *nodetest.Federation, clust
 			t.Fatal(err)
 		}
 
-		size += int64(len(batch))
+		size += int64(len(events) * trust.HashSize)
 	}
 
 	return size
@@ -137,9 +138,10 @@ func TestCatchUpOverSlowLink(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		logBytes := revokeMany(t, ctx, f, firstCluster, batchCount) + revokeMany(t, ctx, f, secondCluster, batchCount)
+		subjectBytes := revokeMany(t, ctx, f, firstCluster, batchCount)
+		subjectBytes += revokeMany(t, ctx, f, secondCluster, batchCount)
 		time.Sleep(10 * time.Second) // for the heads and their pushes
-		returning.Host.SetLink(linkWithKbps(300))
+		returning.Host.SetLink(linkWithKbps(200))
 		_, receivedBefore := returning.Host.Traffic()
 		if err := returning.Start(); err != nil {
 			t.Fatal(err)
@@ -148,8 +150,8 @@ func TestCatchUpOverSlowLink(t *testing.T) {
 		waitForLog(t, ctx, f, returning, firstCluster)
 		waitForLog(t, ctx, f, returning, secondCluster)
 		_, received := returning.Host.Traffic()
-		if got := received - receivedBefore; got < logBytes || got > logBytes*5/4 {
-			t.Errorf("received %d bytes for logs of %d, want 1 to 1.25 times as many", got, logBytes)
+		if got := received - receivedBefore; got < subjectBytes || got > subjectBytes*5/4 {
+			t.Errorf("received %d bytes for subjects of %d, want 1 to 1.25 times as many", got, subjectBytes)
 		}
 	})
 }
@@ -164,15 +166,15 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 		relay := f.Nodes()[1]
 		receiver := f.Nodes()[2]
 		f.Network.Partition(map[*memnet.Host]int{receiver.Host: farSide})
-		logBytes := revokeMany(t, ctx, f, sourceCluster, batchCount)
+		subjectBytes := revokeMany(t, ctx, f, sourceCluster, batchCount)
 		waitForLog(t, ctx, f, relay, sourceCluster)
 
-		relay.Host.SetLink(linkWithKbps(80))
+		relay.Host.SetLink(linkWithKbps(60))
 		sentBefore, _ := relay.Host.Traffic()
 		f.Network.Partition(map[*memnet.Host]int{relay.Host: bothSides})
 		err := nodetest.WaitFor(ctx, "the relay is sending the log", func() (bool, error) {
 			sent, _ := relay.Host.Traffic()
-			return sent-sentBefore > logBytes/4, nil
+			return sent-sentBefore > subjectBytes/4, nil
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -181,8 +183,8 @@ func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
 		f.Network.Partition(map[*memnet.Host]int{receiver.Host: sourceSide})
 		revokeMany(t, ctx, f, sourceCluster, 1)
 		waitForLog(t, ctx, f, receiver, sourceCluster)
-		if sent, _ := relay.Host.Traffic(); sent-sentBefore > logBytes/2 {
-			t.Errorf("the relay sent %d bytes of a log of %d, want at most half", sent-sentBefore, logBytes)
+		if sent, _ := relay.Host.Traffic(); sent-sentBefore > subjectBytes/2 {
+			t.Errorf("the relay sent %d bytes for subjects of %d, want at most half", sent-sentBefore, subjectBytes)
 		}
 	})
 }
