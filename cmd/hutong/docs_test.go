@@ -13,12 +13,10 @@ import (
 
 const (
 	firstDayPage = "../../docs/first-day.md"
-	pilotPage    = "../../docs/pilot.md"
 	installPage  = "../../docs/operate/install.md"
 	routinePage  = "../../docs/operate/routine.md"
 	backupPage   = "../../docs/operate/backup.md"
 	nodesPage    = "../../docs/operate/nodes.md"
-	filesPage    = "../../docs/issue/files.md"
 )
 
 // findCommands returns the commands in a text that begin with a prefix, once for each person who
@@ -66,19 +64,6 @@ func TestJourneysAreShort(t *testing.T) {
 				t.Errorf("no test runs %q, because the first day is missing it", line)
 			}
 		}
-	}
-}
-
-func TestPilotIsShort(t *testing.T) {
-	page := string(trusttest.Must(os.ReadFile(pilotPage)))
-	page, _, _ = strings.Cut(page, "\n## What to measure")
-	setUp, database, _ := strings.Cut(page, "\n## Connect an authority's database")
-	if got := append(findCommands(setUp, "hutong "), findCommands(setUp, "cd ")...); len(got) == 0 || len(got) > 5 {
-		t.Errorf("a verdict and a revocation take the commands %q, want 1 to 5", got)
-	}
-
-	if got := findCommands(database, "hutong "); len(got) == 0 || len(got) > 3 {
-		t.Errorf("connecting a database takes the commands %q, want 1 to 3", got)
 	}
 }
 

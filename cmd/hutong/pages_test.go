@@ -24,9 +24,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The pages on which several people type at their own terminals. TestJourneys, TestPDFPage and
-// TestAssessmentRecipe run them.
-var journeyPages = []string{assessmentPage, firstDayPage, installPage, routinePage, backupPage, nodesPage, filesPage}
+// runByNote marks a page on which several people type at their own terminals, and names the test
+// that runs it.
+const runByNote = "<!-- run by: `Test"
 
 // TestPages runs the commands of every other page that users read, and compares their output with
 // the page's. It also runs the scenarios in testdata/pages, which have the form of a page but are
@@ -45,7 +45,7 @@ func TestPages(t *testing.T) {
 
 	for _, file := range files {
 		page := string(trusttest.Must(os.ReadFile(file)))
-		if !strings.Contains(page, "```sh\n") || slices.Contains(journeyPages, file) {
+		if !strings.Contains(page, "```sh\n") || strings.Contains(page, runByNote) {
 			continue
 		}
 

@@ -21,6 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+const filesPage = "../../docs/issue/files.md"
+
 // The codes of docs/issue/files.md, and the company's code in the patent office's certificate of 2023.
 const (
 	bureauCode  = "11310000700000001N"

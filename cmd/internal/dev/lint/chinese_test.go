@@ -19,7 +19,7 @@ var englishOnly = []string{"architecture", "dependencies"}
 
 var (
 	stampLine      = regexp.MustCompile(`(?m)^<!-- en \w+ -->\n`)
-	testComment    = regexp.MustCompile(`(?m)^<!-- (setup|test|then): .* -->\n`)
+	testComment    = regexp.MustCompile(`(?m)^<!-- (setup|test|then|run by): .* -->\n`)
 	bilingualTable = regexp.MustCompile(`(?m)^\|.*\| 中文 \| English \|.*\n(\|.*\n)+`)
 	codeBlock      = regexp.MustCompile("(?s)```([\\w ./-]*)\n(.*?)```")
 	codeComment    = regexp.MustCompile(`(?m)(^| )# .*`)
