@@ -30,7 +30,7 @@ import (
 )
 
 // An outsideWorld plays the CA, the sealing systems and the spreadsheet program for
-// docs/operate/authorities.md.
+// the manual's pages.
 type outsideWorld struct {
 	ts         *testscript.TestScript
 	ca, bureau ofdtest.Identity
@@ -39,13 +39,15 @@ type outsideWorld struct {
 	store      *servers.Database
 }
 
-// run is the script command outside (files | card | consent SHEET | crl REASON | store |
+// run is the script command outside (files | seals | card | consent SHEET | crl REASON | store |
 // store-consent SHEET | store-update SQL).
 func (o *outsideWorld) run(ts *testscript.TestScript, _ bool, args []string) {
 	o.ts = ts
 	switch args[0] {
 	case "files":
 		o.writeFiles()
+	case "seals":
+		o.writeSeals()
 	case "card":
 		o.writeCardAndAdapter()
 	case "store":
@@ -162,6 +164,39 @@ func (o *outsideWorld) writeFiles() {
 
 	writePDF("permit.pdf", platform)
 	writeOFD("numbered.ofd", platform, "L-1")
+}
+
+// writeSeals writes the folders new and renewed. Each has a licence of one authority, sealed with its
+// first and its second key. The first certificate expires in 30 days.
+func (o *outsideWorld) writeSeals() {
+	const (
+		licenceType = "11100000000013338W011"
+		authority   = "11310000700000001N"
+	)
+
+	t := scriptT{o.ts}
+	now := trust.TimeOf(time.Now())
+	certify := func(by ofdtest.Identity, template certs.Template, startDay, endDay int) ofdtest.Identity {
+		template.NotBefore = now + trust.Time(startDay)*trusttest.Day
+		template.NotAfter = now + trust.Time(endDay)*trusttest.Day
+		return by.Issue(t, template)
+	}
+
+	root := ofdtest.NewRootCA(t, "Test ROOTCA")
+	ca := certify(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true}, -300, 800)
+	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("state-root.pem"), root.Certificate.Raw))
+	o.writeFile("new/ca.cer", ca.Certificate.Raw)
+
+	writeLicence := func(name, serial string, signer ofdtest.Identity) {
+		id := trusttest.Must(identifier.NewLicence(licenceType, authority, serial, 1)).Text()
+		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType, "证照有效期截止日期", "20991231")
+		value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: now - trusttest.Day}
+		o.writeFile(name, document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t))
+	}
+
+	seal := certs.Template{CommonName: "示例市市场监督管理局", OrganizationCode: authority}
+	writeLicence("new/licence.ofd", "1", certify(ca, seal, -300, 30))
+	writeLicence("renewed/licence.ofd", "2", certify(ca, seal, -2, 730))
 }
 
 // giveConsent fills in the issuers' rows of a spreadsheet.

@@ -189,6 +189,13 @@ func pageToScript(page string) (script string, shown []string, err error) {
 			shown = append(shown, text)
 		case "sh":
 			for line := range strings.Lines(text) {
+				// The next command runs at a terminal, and gets each word as the answer to a question.
+				if answers, found := strings.CutPrefix(line, "answer "); found {
+					fmt.Fprintf(&b, "ttyin -stdin $WORK/.blocks/%d\n", files.Len())
+					fmt.Fprintf(&files, "-- .blocks/%d --\n%s", files.Len(), strings.ReplaceAll(answers, " ", "\n"))
+					continue
+				}
+
 				if err := writeScriptLine(&b, strings.TrimSpace(line), &jobs); err != nil {
 					return "", nil, err
 				}

@@ -24,7 +24,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// A pilotTest plays docs/pilot.md. The health commission works in the browser and has issued the
+const pilotReference = "../../docs/reference/pilots.md"
+
+// A pilotTest plays the pilot's pages. The health commission works in the browser and has issued the
 // permit. The police connect their database and have issued the licence.
 //
 // The certificates are like real ones: they have no credit code, their common names are a host and an
@@ -45,7 +47,7 @@ func TestPilotPage(t *testing.T) {
 	browsertest.RequireBrowser(t)
 	t.Cleanup(browsertest.StopBrowser)
 
-	page := string(trusttest.Must(os.ReadFile(pilotPage)))
+	page := string(trusttest.Must(os.ReadFile(pilotPage))) + string(trusttest.Must(os.ReadFile(pilotReference)))
 	p := newPilotTest(t, regexp.MustCompile("`(SELECT .*?)`").FindStringSubmatch(page)[1])
 	p.answers = []string{
 		"1 9", // there is no signer 9

@@ -32,7 +32,7 @@ func TestManualsProgramAgreesWithCommand(t *testing.T) {
 		fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, root))
 	writeFile("go.sum", readSource("go.sum"))
 	goBlock := regexp.MustCompile("(?s)```go\n(.*?)```")
-	writeFile("main.go", goBlock.FindStringSubmatch(readSource("docs/verify/files.md"))[1])
+	writeFile("main.go", goBlock.FindStringSubmatch(readSource("docs/reference/offline.md"))[1])
 	program := buildProgram(t, dir)
 
 	hutong := os.Getenv("HUTONG_BINARY")
