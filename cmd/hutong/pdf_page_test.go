@@ -21,9 +21,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const filesPage = "../../docs/issue/files.md"
+const filesPage = "../../docs/reference/sealed-files.md"
 
-// The codes of docs/issue/files.md, and the company's code in the patent office's certificate of 2023.
+// The codes on that page, and the company's code in the patent office's certificate of 2023.
 const (
 	bureauCode  = "11310000700000001N"
 	officeCode  = "1110000070000001XW"
@@ -32,9 +32,9 @@ const (
 	companyCode = "91110000700000036K"
 )
 
-// Each command in docs/issue/files.md must give the exit code and output that the page shows, for
-// sample PDFs and after step 1 of the first-day page. steps does what the page leaves to the
-// reader, such as filling in a spreadsheet.
+// Each command in docs/reference/sealed-files.md must give the exit code and output that the page
+// shows, for sample PDFs and after step 1 of the first-day page. steps does what the page leaves to
+// the reader, such as filling in a spreadsheet.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
@@ -69,6 +69,9 @@ func TestPDFPage(t *testing.T) {
 
 	s.play("", readSection(t, firstDayPage, "1. "))
 	s.play("workstation", string(trusttest.Must(os.ReadFile(filesPage))))
+	s.runLine("workstation", "hutong issuer revoke licences/permit.pdf # bureau", "")
+	s.runLine("workstation", "hutong verify licences/permit.pdf # Zhejiang; exit code 1",
+		"INVALID\n  credential-revoked: …\n")
 }
 
 // pdfSamples returns the files that the page's reader has, by path. The central offices'

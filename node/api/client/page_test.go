@@ -16,19 +16,19 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestProgramsOfThePage builds the programs of docs/integrate/clients.md in a module of their own,
-// and runs them against a node and a mirror's folder.
+// TestProgramsOfThePage builds the programs of docs/integrate/http.md and docs/reference/clients.md
+// in a module of their own, and runs them against a node and a mirror's folder.
 func TestProgramsOfThePage(t *testing.T) {
 	root := trusttest.Must(filepath.Abs("../../.."))
 	readRepoFile := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
-	page := readRepoFile("docs/integrate/clients.md")
+	page := readRepoFile("docs/integrate/http.md") + readRepoFile("docs/reference/clients.md")
 	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page, -1)
 	if len(programs) != 2 {
-		t.Fatalf("the page has %d programs, want 2", len(programs))
+		t.Fatalf("the pages have %d programs, want 2", len(programs))
 	}
 
 	// Copying the requirements avoids downloads. The replace directives of a library do not apply
-	// to its importers, so the module gets only those that the page gives.
+	// to its importers, so the module gets only those that the pages give.
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(readRepoFile("go.mod"), "")
 	replaceFlag := regexp.MustCompile(`-replace (\S+)=\.\./hutong(/\S+)`)
