@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	firstDayPage = "../../docs/first-day.md"
+	firstDayPage = "testdata/first-day.txt"
 	installPage  = "../../docs/operate/install.md"
 	routinePage  = "../../docs/operate/routine.md"
-	backupPage   = "../../docs/operate/backup.md"
-	nodesPage    = "../../docs/operate/nodes.md"
+	runbookPage  = "../../docs/operate/runbook.md"
+	accessPage   = "../../docs/reference/access.md"
+	recordsPage  = "../../docs/reference/records.md"
 )
 
 // findCommands returns the commands in a text that begin with a prefix, once for each person who
@@ -35,10 +36,17 @@ func findCommands(text, prefix string) (all []string) {
 }
 
 // The manual's setup instructions for each role stay within a limit of commands and flags. Each
-// command must also be on the first-day page, which TestJourneys runs.
+// command of the installation guide, and the output that it shows, must also be in the first day's
+// script, which TestJourneys runs.
 func TestJourneysAreShort(t *testing.T) {
 	day := string(trusttest.Must(os.ReadFile(firstDayPage)))
-	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(installPage))), "\n## Changing a setting")
+	install := string(trusttest.Must(os.ReadFile(installPage)))
+	for _, output := range regexp.MustCompile("(?s)```text\n.*?```").FindAllString(install, -1) {
+		if !strings.Contains(day, output) {
+			t.Errorf("no test checks this output, because the first day is missing it:\n%s", output)
+		}
+	}
+
 	for _, journey := range []struct {
 		role                  string
 		lines                 []string

@@ -36,7 +36,8 @@ import (
 // and output that its pages show. The play methods run and compare them, with CAs from OpenSSL,
 // CRLs in slapd, and statuses in PostgreSQL. The routine work ends with a backup,
 // followed by the removal of a service hall's token. That token must stay refused after the
-// restore. The "gm" run adds TLCP, key servers and certificate login.
+// restore. The "gm" run adds TLCP, key servers and certificate login. The "connector" run plays
+// the parts of the runbook that need only one terminal.
 func TestJourneys(t *testing.T) {
 	t.Parallel()
 	tier.RequireTool(t, "openssl")
@@ -84,6 +85,14 @@ func TestJourneys(t *testing.T) {
 		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
 		j.wipeAndRestore(dataDirOnly, func(string) { j.assertHallToken(tokenRefused) })
 		j.playMaintenance()
+	})
+
+	t.Run("connector", func(t *testing.T) {
+		t.Parallel()
+		opening, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(runbookPage))), "\n## ")
+		repairs := readSection(t, runbookPage, "A connector's token was stolen") +
+			readSection(t, runbookPage, "A faulty UPDATE")
+		playPage(t, expandSetup(opening+repairs), setUpWithExistingRoot)
 	})
 }
 
@@ -248,9 +257,9 @@ func (j *journey) waitForOverdueMetric() {
 // takes the hall's token away.
 func (j *journey) playRoutineWork(operator, laptopFlags string) {
 	j.steps["yaml"] = func(text string) { j.writeFile("workstation", "settings.yaml", asOnWindows(text)) }
-	j.play("workstation", readSection(j.T, installPage, "Changing a setting"))
-	j.play("workstation", readSection(j.T, routinePage, "Monthly tasks"))
-	j.play("workstation", readSection(j.T, routinePage, "Usage records"))
+	j.play("workstation", readSection(j.T, routinePage, "Changing a setting"))
+	j.play("workstation", readSection(j.T, routinePage, "Renewing the trust list"))
+	j.play("workstation", readSection(j.T, recordsPage, "Usage records"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
@@ -258,8 +267,8 @@ func (j *journey) playRoutineWork(operator, laptopFlags string) {
 	delete(j.people, lost.name)
 	j.runLine("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
 		"310000-3  voter  …unhealthy…\n")
-	j.play("workstation", readSection(j.T, routinePage, "Troubleshooting"))
-	j.play("workstation", readSection(j.T, nodesPage, "Replacing a node after data loss"))
+	j.play("workstation", readSection(j.T, runbookPage, "Finding the problem"))
+	j.play("workstation", readSection(j.T, runbookPage, "Replacing a node after data loss"))
 	if !waitFor(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (voter|leader) `).MatchString(out)
@@ -270,9 +279,9 @@ func (j *journey) playRoutineWork(operator, laptopFlags string) {
 	j.play("workstation", readSection(j.T, routinePage, "Tokens"))
 	j.assertHallToken(tokenAccepted)
 	j.runLine("workstation", "hutong province access add laptop --operator "+laptopFlags, anyOutput)
-	j.play("workstation", readSection(j.T, routinePage, "Using an offline workstation"))
+	j.play("workstation", readSection(j.T, accessPage, "Using an offline workstation"))
 	j.steps["yaml"] = func(string) {} // these machines have no second disk
-	j.play(operator, readSection(j.T, backupPage, "Daily backups"))
+	j.play(operator, readSection(j.T, routinePage, "Daily backups"))
 	j.play(operator, readSection(j.T, routinePage, "Revoking a token"))
 	j.assertHallToken(tokenRefused)
 }
@@ -316,7 +325,7 @@ func (j *journey) wipeAndRestore(suffix string, restored func(string)) {
 	}
 
 	j.steps["restored"] = restored
-	j.play("workstation", readSection(j.T, backupPage, "All data is lost"))
+	j.play("workstation", readSection(j.T, runbookPage, "All data is lost"))
 	j.assertHallToken(tokenRefused)
 	j.runLine("workstation", "hutong use ./hutong.profile", anyOutput)
 	j.runAndExpect(j.person("workstation"), "hutong verify "+licenceFile(j.pki.Authorities[0], 1), cli.ExitRefused,
@@ -325,6 +334,6 @@ func (j *journey) wipeAndRestore(suffix string, restored func(string)) {
 
 // playMaintenance plays the work that is due with a new release, and every two years.
 func (j *journey) playMaintenance() {
-	j.play("workstation", readSection(j.T, nodesPage, "Upgrades"))
-	j.play("workstation", readSection(j.T, nodesPage, "Certificates"))
+	j.play("workstation", readSection(j.T, routinePage, "Upgrades"))
+	j.play("workstation", readSection(j.T, routinePage, "Certificates"))
 }

@@ -40,13 +40,15 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 }
 
 // The commands are parsed and not run: beyond TestTextsNameWhatExists, they must be complete.
-// TestChinesePages checks that the Chinese runbook has the same ones.
+// TestChinesePages checks that the Chinese pages have the same ones.
 func TestRunbookCommandsParse(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")
-	for _, line := range mustFindInFile(t, "docs/operate/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
-		if err := parseCommandLine(line); err != nil {
-			t.Errorf("hutong %s: %v", line, err)
+	for _, page := range []string{"docs/operate/runbook.md", "docs/reference/backup.md"} {
+		for _, line := range mustFindInFile(t, page, "(?:`|-- )hutong ([^`\n]+)") {
+			if err := parseCommandLine(line); err != nil {
+				t.Errorf("%s: hutong %s: %v", page, line, err)
+			}
 		}
 	}
 

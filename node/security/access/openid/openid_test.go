@@ -257,7 +257,7 @@ func TestEachCauseIsExplained(t *testing.T) {
 	}
 
 	page := readFile("../../../server/console/static/lib/signin.js")
-	manual := readFile("../../../../docs/operate/routine.md")
+	manual := readFile("../../../../docs/reference/access.md")
 	for _, c := range causes {
 		if !regexp.MustCompile(`\n  "?` + c[1] + `"?: `).MatchString(page) {
 			t.Errorf("the sign-in page is missing the cause %s", c[1])
