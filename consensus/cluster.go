@@ -43,7 +43,7 @@ func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
 }
 
 // Move changes a node's address. Call it before the node starts at the new address. For a cluster
-// without a leader see docs/operate/nodes.md.
+// without a leader see docs/reference/nodes.md.
 func (c *Cluster) Move(ctx context.Context, id, address string) error {
 	return c.registry.write(ctx, members.MoveRequest{ID: id, Address: address})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // directoryFollowerFeature returns the feature that follows federation.directory as a source of
-// data in addition to the peers (docs/operate/mirrors.md).
+// data in addition to the peers (docs/reference/mirrors.md).
 func directoryFollowerFeature() feature.Feature {
 	var follower directoryFollower
 	return feature.Feature{

@@ -33,7 +33,7 @@ const (
 )
 
 // Each command in docs/reference/sealed-files.md must give the exit code and output that the page
-// shows, for sample PDFs and after step 1 of the first-day page. steps does what the page leaves to
+// shows, for sample PDFs and after step 1 of the first day. steps does what the page leaves to
 // the reader, such as filling in a spreadsheet.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()

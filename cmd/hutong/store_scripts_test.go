@@ -26,7 +26,7 @@ const (
 	sheetConsentIndex   = 7
 )
 
-// startStore writes the files and starts the database for docs/operate/connect-store.md. Each of 200
+// startStore writes the files and starts the database for docs/issue/database.md. Each of 200
 // authorities has 30 licences, of which the second is revoked. A cancelled paper licence belongs to nobody.
 // The first licence of each has its file in the folder store. A platform seals for the last ten authorities.
 func (o *outsideWorld) startStore() {

@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestRollingUpgrade follows docs/operate/nodes.md in a province that firstRelease has filled with data,
+// TestRollingUpgrade follows docs/operate/routine.md in a province that firstRelease has filled with data,
 // under cluster version 1 and format 1. A second province stays on that release. After each step, the
 // commands of two releases must get the same verdicts from all servers. The second argument of
 // assertReleasesAgree is the program that publishes new lists for that comparison.

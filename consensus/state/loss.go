@@ -11,7 +11,7 @@ import (
 )
 
 // A recovery gets back only what was published. This file deals with the rest: it voids what must
-// not happen twice, and keeps a report until a person has read it. docs/operate/backup.md declares
+// not happen twice, and keeps a report until a person has read it. docs/reference/backup.md declares
 // what a restore does to each kind of state.
 
 var lossReportKey = store.MetaKey("loss")

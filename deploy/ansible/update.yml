@@ -1,5 +1,5 @@
 # Installs new bundles, a new release or both, on one machine at a time, and stops at the first failure.
-# docs/operate/nodes.md describes the inventory and the options. It needs no key, passphrase or token.
+# docs/reference/nodes.md describes the inventory and the options. It needs no key, passphrase or token.
 #   ansible-playbook -i inventory update.yml -K -e bundles=KEY_DIRECTORY
 #   ansible-playbook -i inventory update.yml -K -e package=release/FILE.deb -e release_key=release.pem
 - name: Check the request before any machine is changed

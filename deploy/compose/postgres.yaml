@@ -1,4 +1,4 @@
-# Adds a PostgreSQL database for the usage records of 上海 (docs/operate/routine.md). After
+# Adds a PostgreSQL database for the usage records of 上海 (docs/reference/records.md). After
 # `up.sh DIR`, run these commands in this directory:
 #
 #   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a

@@ -1,6 +1,6 @@
 # This example has not been run on a real Kubernetes cluster. Test it before you rely on it.
 #
-# This manifest deploys one province's cluster; see docs/operate/install.md. Set the image, the disk
+# This manifest deploys one province's cluster; see docs/reference/deployment.md. Set the image, the disk
 # size and the addresses of the hutong-N Services. Then run `hutong province pack --kubernetes` to
 # validate the file and create its Secrets. The passphrase is stored in a separate Secret.
 apiVersion: apps/v1
@@ -45,7 +45,7 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            # KEY:SERIAL for a signed configuration (docs/operate/assessment.md). The pin is not
+            # KEY:SERIAL for a signed configuration (docs/reference/assessment.md). The pin is not
             # stored in a Secret, so that users who can write Secrets cannot change it.
             - {name: HUTONG_CONFIG_PIN, value: ""}
           ports:

@@ -1,6 +1,6 @@
 # This example has not been run on a real Kubernetes cluster. Test it before you rely on it.
 #
-# This manifest deploys a mirror; see docs/operate/install.md. Set the image, and replace pudong
+# This manifest deploys a mirror; see docs/reference/deployment.md. Set the image, and replace pudong
 # with the name of your mirror. `hutong province pack` writes the mirror's Secret. The passphrase is
 # stored in a separate Secret.
 apiVersion: apps/v1

@@ -55,7 +55,7 @@ def on_files(files, config):
         {"zh": translate(config.nav, CHINESE, pages, others)},
     ]
     for page in set(pages) - set(leaves(config.nav)):
-        if not page.startswith("decisions/"):  # their index lists them
+        if not page.startswith(("architecture.md", "decisions/", "dependencies.md")):  # CONTRIBUTING.md links to them
             log.warning("%s is not in the navigation of docs/site/mkdocs.yml", page)
 
 

@@ -25,17 +25,18 @@ markdown_extensions:
 # One navigation for both languages. A title is "English | 中文"; a page without one has its heading.
 # DIR/*.md stands for the pages of that directory that are not named elsewhere, so a new page needs no line here.
 nav:
-  - Start | 入门: [index.md, demo.md, pilot.md, first-day.md, glossary.md]
+  - Start | 入门: [index.md, demo.md, pilot.md]
   - Clerk | 窗口人员: [verify/*.md]
   - Authority | 签发机关: [issue/revoke.md, issue/*.md]
-  - Operator | 省级运维:
-      [operate/install.md, operate/enrol.md, operate/authorities.md, operate/connect-store.md, operate/tasks.md, operate/routine.md, operate/backup.md, operate/nodes.md, operate/mirrors.md, operate/stores.md, operate/runbook.md, operate/*.md]
-  - Coordinator | 协调方: [coordinate/found.md, coordinate/routine.md, coordinate/*.md]
-  - Integrator | 系统集成: [integrate/http.md, integrate/*.md]
-  - Security | 安全: [secure/threat-model.md, secure/*.md]
+  - Operator | 省级运维: [operate/install.md, operate/enrol.md, operate/routine.md, operate/runbook.md, operate/mirrors.md, operate/*.md]
+  - Coordinator | 协调方: [coordinate/found.md, coordinate/*.md]
+  - Integrator | 系统集成: [integrate/*.md]
   - Reference | 参考:
+      - reference/README.md
+      - glossary.md
       - reference/*.md
+      - Security | 安全: [secure/threat-model.md, secure/*.md]
+      - Evidence | 验证材料: [evidence/*.md]
       - spec.md
       - vectors/README.md
       - Formats | 格式: [formats/README.md, formats/*.md, examples/README.md, examples/python/README.md]
-  - Background | 背景: [architecture.md, evidence/*.md, decisions/README.md, dependencies.md]

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const tlcpMismatchRemedy = "either both nodes or neither must have federation in tlcp.connections (or use a gateway); see docs/operate/assessment.md"
+const tlcpMismatchRemedy = "either both nodes or neither must have federation in tlcp.connections (or use a gateway); see docs/reference/assessment.md"
 
 // A tlcpUpgrader puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
 type tlcpUpgrader struct {

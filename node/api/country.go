@@ -57,7 +57,7 @@ type RootExpiry struct {
 
 // A DueAction is an action that somebody must take.
 type DueAction struct {
-	Kind    string           `json:"kind"` // a machine-readable code; docs/coordinate/routine.md lists the kinds
+	Kind    string           `json:"kind"` // a machine-readable code; docs/reference/federation.md lists the kinds
 	Level   Level            `json:"level"`
 	Members []trust.Province `json:"members,omitzero"` // the members concerned
 	Title   Sentence         `json:"title"`

@@ -23,7 +23,7 @@ type CRLs struct {
 func (c CRLs) DescribeUnchecked() (symptom, remedy phrase.Text) {
 	symptom = phrase.New("anchors whose CRL is not fetched: %d; a seal that its CA revokes stays valid until the authority reports it",
 		c.UncheckedAnchors)
-	remedy = phrase.New("Give the nodes a route or a proxy to the CAs, then run `hutong province set crls` and publish. If a certificate has no usable address, ask its CA for one (docs/operate/enrol.md).")
+	remedy = phrase.New("Give the nodes a route or a proxy to the CAs, then run `hutong province set crls` and publish. If a certificate has no usable address, ask its CA for one (docs/reference/crls.md).")
 	return symptom, remedy
 }
 
@@ -60,7 +60,7 @@ func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
 	case c.Health != CRLPartial || slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Pending }):
 		return symptom, remedy, false
 	case slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
-		remedy = phrase.New("Fix the failing address, then run `hutong cluster fetch-crls`. A different address is not a substitute for it (docs/operate/enrol.md).")
+		remedy = phrase.New("Fix the failing address, then run `hutong cluster fetch-crls`. A different address is not a substitute for it (docs/reference/crls.md).")
 	case len(c.Unlisted) > 0:
 		remedy = phrase.New("Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.",
 			strings.Join(c.Unlisted, " "))

@@ -20,7 +20,7 @@ type CountryChanges struct {
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
-// A WarningKind says what looks wrong. docs/coordinate/routine.md explains the kinds.
+// A WarningKind says what looks wrong. docs/reference/federation.md explains the kinds.
 type WarningKind string
 
 // The kinds of warning, the worst first.

@@ -5,7 +5,7 @@ import (
 	"net/url"
 )
 
-// CRLs configures fetching the CRLs that the local trust list names; see docs/operate/enrol.md.
+// CRLs configures fetching the CRLs that the local trust list names; see docs/reference/crls.md.
 type CRLs struct {
 	// Interval is the time between two fetches of an address. The default is 1m.
 	Interval Duration `yaml:"interval,omitempty" scope:"shared"`

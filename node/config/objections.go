@@ -6,7 +6,7 @@ import (
 )
 
 // Objections configures the deadlines and the storage of objections; see
-// docs/integrate/services.md. It must be the same on all nodes.
+// docs/reference/services.md. It must be the same on all nodes.
 type Objections struct {
 	AcceptDays   int      `yaml:"acceptDays,omitempty"`   // working days to accept or refuse; default 2
 	DecideDays   int      `yaml:"decideDays,omitempty"`   // working days from acceptance to the decision; default 5

@@ -17,7 +17,7 @@ type configFile struct {
 	TLCP   tlcpSection `yaml:"tlcp"`
 }
 
-// tlcpSection says which connections speak TLCP, and how; see docs/operate/assessment.md.
+// tlcpSection says which connections speak TLCP, and how; see docs/reference/assessment.md.
 type tlcpSection struct {
 	Connections []ConnectionKind `yaml:"connections"` // any of cluster, federation and api; a store has its own setting
 	Console     string           `yaml:"console"`     // host:port for browsers, if the API speaks TLCP

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// publishFeature keeps mirror.publish filled (docs/operate/mirrors.md).
+// publishFeature keeps mirror.publish filled (docs/reference/mirrors.md).
 func (m *Mirror) publishFeature() feature.Feature {
 	if m.cfg.Mirror.Publish == "" {
 		return feature.Feature{}

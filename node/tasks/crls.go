@@ -16,7 +16,7 @@ var overdueCRLHealths = []api.CRLHealth{api.CRLStale, api.CRLPastGrace, api.CRLN
 
 var adviceFixCRL = advice{
 	WhoOperator,
-	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change`. If there is no route, set crls.proxy, or do without CRLs by running `hutong province set crls --off` (docs/operate/enrol.md).",
+	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change`. If there is no route, set crls.proxy, or do without CRLs by running `hutong province set crls --off` (docs/reference/crls.md).",
 }
 
 // checkCRLs reports the CRLs that are not fetched or have a gap, and the addresses that fail or

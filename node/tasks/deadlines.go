@@ -50,7 +50,7 @@ var renewals = map[expiry.Kind]struct {
 	expiry.KindTLCPCertificate: {"", adviceRotateCertificates, commandRotateCertificates}, // a node has several
 	expiry.KindClusterCA: {
 		"the cluster's CA must be replaced",
-		advice{WhoOperator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
+		advice{WhoOperator, "Replace the cluster's CA as docs/reference/nodes.md describes."},
 		"",
 	},
 	expiry.KindLoginCertificate: {"a sign-in certificate must be renewed", advice{WhoOperator, RemedyRenewLogins}, ""},

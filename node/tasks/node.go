@@ -82,13 +82,13 @@ func (r *report) checkBackups(samples map[string]float64, now trust.Time) {
 			"the daily backup was skipped, because it would leave less than a fifth of its disk free",
 			advice{
 				WhoAdministrator,
-				"Make room on that disk, or set backup.dir to a folder on a larger one (docs/operate/backup.md). The node tries again every hour.",
+				"Make room on that disk, or set backup.dir to a folder on a larger one (docs/operate/routine.md). The node tries again every hour.",
 			})
 	case samples[`hutong_backup_failing{reason="error"}`] > 0:
 		r.addTask(LevelWarning, "backup", "the daily backup failed",
 			advice{
 				WhoAdministrator,
-				"The node's log has the error. Check that the node can write to backup.dir (docs/operate/backup.md). It tries again every hour.",
+				"The node's log has the error. Check that the node can write to backup.dir (docs/operate/routine.md). It tries again every hour.",
 			})
 	case hasDueTime && dueAt < float64(now):
 		task := r.addTask(LevelWarning, "backup", "this node has no record of a cluster backup in the last two days",

@@ -50,7 +50,7 @@ func (r *report) checkUsageRecords(samples map[string]float64) {
 				retentionDays, capacityDays),
 			advice{
 				WhoOperator,
-				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",
+				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/reference/records.md).",
 			},
 		)
 	}
@@ -58,6 +58,6 @@ func (r *report) checkUsageRecords(samples map[string]float64) {
 	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.addTask(levelForUrgency(seconds > 300), "records-database",
 			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),
-			advice{WhoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."})
+			advice{WhoAdministrator, "`hutong status records` shows the database's error (docs/reference/records.md)."})
 	}
 }

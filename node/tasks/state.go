@@ -37,7 +37,7 @@ var (
 	}
 	advicePublishOrRestore = advice{
 		WhoOperator,
-		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. The daily backups are in backup.dir, by default the data directory's name followed by -backups; a pilot needs --no-other-province. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/operate/backup.md).",
+		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. The daily backups are in backup.dir, by default the data directory's name followed by -backups; a pilot needs --no-other-province. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/reference/backup.md).",
 	}
 	adviceReadmit = advice{
 		WhoCoordinator,
@@ -64,7 +64,7 @@ var adviceByReadinessCheck = map[string]advice{
 	"caught-up": adviceWait,
 	"recovery": {
 		WhoOperator,
-		"The cluster is fetching its data from other provinces. Use `hutong status federation` to check that it can reach all of them. If it can but makes no progress, its log may have forked (docs/operate/backup.md). Other provinces refuse nodes with new keys until the coordinator sends them the national list: `hutong national sign FILE --node URL`.",
+		"The cluster is fetching its data from other provinces. Use `hutong status federation` to check that it can reach all of them. If it can but makes no progress, its log may have forked (docs/reference/backup.md). Other provinces refuse nodes with new keys until the coordinator sends them the national list: `hutong national sign FILE --node URL`.",
 	},
 	"clock": {
 		WhoAdministrator,
@@ -72,7 +72,7 @@ var adviceByReadinessCheck = map[string]advice{
 	},
 	"agreement": {
 		WhoOperator,
-		"Compare `hutong version` on all nodes. Stop the faulty node and run `hutong cluster resync` there (docs/operate/nodes.md).",
+		"Compare `hutong version` on all nodes. Stop the faulty node and run `hutong cluster resync` there (docs/reference/nodes.md).",
 	},
 	"national-list": advicePublishNationalList,
 	"federation": {
@@ -82,7 +82,7 @@ var adviceByReadinessCheck = map[string]advice{
 	"disk": {WhoAdministrator, "Check the data disk with `df -h` and `dmesg`."},
 	"membership": {
 		WhoOperator,
-		"Run `hutong status members` against another node. If this node was removed, replace it with a node that has a new ID (docs/operate/nodes.md).",
+		"Run `hutong status members` against another node. If this node was removed, replace it with a node that has a new ID (docs/operate/runbook.md).",
 	},
 }
 
@@ -248,7 +248,7 @@ func (r *report) addDifferingAnchorsTask(p *api.ProvinceState) {
 		p.Province, p.DifferingCount, strings.Join(p.DifferingAnchors, ", "))
 	r.addTask(LevelWarning, "evaluation", symptom, advice{
 		WhoOperator,
-		"The stored results stay in use. Finish the upgrade on all nodes, then have that province run `hutong province publish`. If you have not changed releases, treat this as tampering (docs/operate/nodes.md).",
+		"The stored results stay in use. Finish the upgrade on all nodes, then have that province run `hutong province publish`. If you have not changed releases, treat this as tampering (docs/reference/nodes.md).",
 	})
 }
 
@@ -287,7 +287,7 @@ func (r *report) addRefusedAnchorTasks(province trust.Province, anchors []api.Re
 					province, anchor.Detail),
 				advice{
 					WhoListSigners,
-					"Ask the CA for its new certificate for the same key. Pass it to `hutong province enrol`, and choose it in the menu. Keep the existing anchors (docs/operate/authorities.md).",
+					"Ask the CA for its new certificate for the same key. Pass it to `hutong province enrol`, and choose it in the menu. Keep the existing anchors (docs/reference/authorities.md).",
 				},
 			)
 		}

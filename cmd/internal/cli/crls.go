@@ -19,7 +19,7 @@ func PrintCRLServers(w i18n.Printer, servers []province.CRLServer) {
 	}
 
 	table.Print(w)
-	PrintIndented(w, 0, "A licence is indeterminate until its CRLs have arrived. The node needs a direct route or a proxy, which must allow tunnels for LDAP; see docs/operate/enrol.md.")
+	PrintIndented(w, 0, "A licence is indeterminate until its CRLs have arrived. The node needs a direct route or a proxy, which must allow tunnels for LDAP; see docs/reference/crls.md.")
 }
 
 // PrintUnfetchedCRLWarning prints the consequence of omitting the CRL addresses.

@@ -38,7 +38,7 @@ var (
 	keepCaptures = flag.String("capture.keep", "", "directory in which to leave gm.pcapng and plain.pcapng")
 )
 
-// With the GM option, no secret appears unencrypted in the demo's files or traffic, as docs/demo.md
+// With the GM option, no secret appears unencrypted in the demo's files or traffic, as docs/reference/offline.md
 // says. The test needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
 	tier.RequireTool(t, "tshark")

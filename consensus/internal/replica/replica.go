@@ -20,7 +20,7 @@ import (
 
 // remedyDiverged tells the operator what to do about a node whose state differs from that of the
 // others.
-const remedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/nodes.md, \"When nodes disagree\")"
+const remedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/reference/nodes.md, \"When nodes disagree\")"
 
 // A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open,
 // Start and Close in this order from one goroutine. The other methods are safe for concurrent use.

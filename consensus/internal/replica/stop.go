@@ -33,11 +33,11 @@ const (
 		"that has an empty directory and a new id"
 	remedyFileLimit = "the disk is not at fault: restart the node (systemd does so automatically) and raise the open file limit: LimitNOFILE in the " +
 		"unit, `ulimit -n` elsewhere, or fs.file-max if the error says \"in system\"; no acknowledged write is lost"
-	remedyCorrupt = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/nodes.md, \"Replacing a node after data loss\"); " +
+	remedyCorrupt = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/runbook.md, \"Replacing a node after data loss\"); " +
 		"nothing is lost while a majority of the nodes have their data"
 )
 
-const remedyUpgradeRequired = "install the release that the other nodes run and start the node again; its data is intact (docs/operate/nodes.md)"
+const remedyUpgradeRequired = "install the release that the other nodes run and start the node again; its data is intact (docs/reference/nodes.md)"
 
 // A StopError is the reason why a node stopped permanently or could not start.
 type StopError struct {

@@ -5,7 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A problemType is a kind of thing that can be wrong with a member. docs/coordinate/routine.md
+// A problemType is a kind of thing that can be wrong with a member. docs/reference/federation.md
 // lists the kinds.
 type problemType struct {
 	kind               string

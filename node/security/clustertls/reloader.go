@@ -143,7 +143,7 @@ func (r *Reloader) Deadlines() []expiry.Deadline {
 	return append(
 		deadlines,
 		r.newDeadline(expiry.KindClusterCA, longestLivedCA, "CA of the cluster",
-			"docs/operate/nodes.md describes how to replace it"),
+			"docs/reference/nodes.md describes how to replace it"),
 	)
 }
 

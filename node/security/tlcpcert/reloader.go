@@ -172,7 +172,7 @@ func (r *Reloader) Deadlines(localProvince trust.Province) (deadlines []expiry.D
 
 	if len(content.Roots) > 0 { // only the CA that expires last matters: the others are being replaced
 		addDeadline(slices.MaxFunc(content.Roots, byExpiry), "trusted CA of "+r.cfg.SettingName,
-			"docs/operate/assessment.md describes how to replace it")
+			"docs/reference/assessment.md describes how to replace it")
 	}
 
 	return deadlines

@@ -185,7 +185,7 @@ func sharingPaths() object {
 
 	for _, d := range sharingDocs {
 		add("post", d.path, d.zh, d.en, object{
-			"description": "需要 Needs api.sharing (docs/integrate/sharing.md). 访问令牌 Access token: authority or requester, in head.accessToken",
+			"description": "需要 Needs api.sharing (docs/reference/sharing.md). 访问令牌 Access token: authority or requester, in head.accessToken",
 			"requestBody": object{"required": true, "content": message("accessToken! accessId", membersOf(d.members))},
 			"responses": object{
 				"200": object{

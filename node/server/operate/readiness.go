@@ -327,7 +327,7 @@ func (h *Handler) standingWarnings(view *registry.View) []string {
 			fmt.Sprintf(
 				"the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
 					"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-epoch %[1]s` "+
-					"with a node of another province, then publish a new trust list (docs/operate/nodes.md)",
+					"with a node of another province, then publish a new trust list (docs/reference/nodes.md)",
 				view.LocalProvince,
 				p.Head.Issued,
 			),

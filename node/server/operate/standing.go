@@ -22,10 +22,10 @@ import (
 // only refers the operator to the coordinator. The advice to replace data is based on the signed
 // national list alone.
 const (
-	HeadsRefusedWarning  = "this province's heads are refused by %s, so its revocations do not arrive there. The leader's log shows the claimed reason. Do not delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if this province has contradicted itself (docs/operate/backup.md)"
-	PeersAheadWarning    = "this cluster is missing some of its province's heads, according to %s, so revoked credentials may be valid here. Do not publish, delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if it is true (docs/operate/backup.md)"
-	ContradictionWarning = "this province has signed heads that contradict each other. Ask the coordinator to start a new epoch, then run `hutong doctor` again (docs/operate/backup.md)"
-	DivergedWarning      = "this cluster's status log has forked from the one that the national list names, and a new epoch will not help. Stop all nodes and run `hutong backup restore --force FILE` on each, with a backup from before the fork. Without one, move their data directories aside. Start them and run `hutong doctor` again (docs/operate/backup.md)"
+	HeadsRefusedWarning  = "this province's heads are refused by %s, so its revocations do not arrive there. The leader's log shows the claimed reason. Do not delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if this province has contradicted itself (docs/reference/backup.md)"
+	PeersAheadWarning    = "this cluster is missing some of its province's heads, according to %s, so revoked credentials may be valid here. Do not publish, delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if it is true (docs/reference/backup.md)"
+	ContradictionWarning = "this province has signed heads that contradict each other. Ask the coordinator to start a new epoch, then run `hutong doctor` again (docs/reference/backup.md)"
+	DivergedWarning      = "this cluster's status log has forked from the one that the national list names, and a new epoch will not help. Stop all nodes and run `hutong backup restore --force FILE` on each, with a backup from before the fork. Without one, move their data directories aside. Start them and run `hutong doctor` again (docs/reference/backup.md)"
 	NoListInEpochWarning = "this province has no trust list in its new epoch, so it cannot sign heads. Run `hutong province join` and `hutong province publish`"
 )
 

@@ -73,7 +73,7 @@ type EndpointClass int
 // The classes of endpoints.
 const (
 	OtherEndpoint  EndpointClass = iota + 1
-	StatusEndpoint               // TestModel must exercise it (docs/evidence/correctness.md)
+	StatusEndpoint               // TestModel must exercise it (docs/evidence/tests.md)
 )
 
 // Validate returns an error if a required field of rt is not set. These fields have no defaults,

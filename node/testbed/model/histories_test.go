@@ -47,7 +47,7 @@ var requiredCases = map[string][]model.Answer{
 }
 
 // TestModel drives a federation through random histories, and checks every endpoint against the
-// model after each step. See docs/evidence/correctness.md.
+// model after each step. See docs/evidence/tests.md.
 func TestModel(t *testing.T) {
 	useOneFixedSeed(t)
 	counts := new(outcomes)

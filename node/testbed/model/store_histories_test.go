@@ -33,7 +33,7 @@ const (
 )
 
 // TestStoreHistories runs random histories of a table with several authorities through the connector's
-// service, the API, the state machine and the verdict engine. See docs/evidence/correctness.md.
+// service, the API, the state machine and the verdict engine. See docs/evidence/tests.md.
 //
 // A seed fixes the operations, but not the order in which goroutines run at the same instant.
 func TestStoreHistories(t *testing.T) {

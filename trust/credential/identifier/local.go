@@ -14,7 +14,7 @@ const localPrefix = "LOCAL:"
 // A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The
 // type and the issuer are part of a local name because numbers repeat among them. The zero value
 // means none. A local name finds a licence in a store, and has no status in the log. See
-// docs/operate/stores.md.
+// docs/reference/stores.md.
 type Name struct {
 	Type   string
 	Issuer string // empty only in a local name whose requester did not specify the issuer

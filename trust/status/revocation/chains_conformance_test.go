@@ -240,7 +240,7 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 
 // Each certificate chain of the PKITS and x509-limbo suites is validated, and the result is
 // compared with what the suite expects. Each difference must be explained by an applicable rule of
-// docs/evidence/correctness.md.
+// docs/evidence/tests.md.
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {
@@ -257,7 +257,7 @@ func TestConformanceChains(t *testing.T) {
 				rule := c.deviationRule(err == nil)
 				countByRule[rule]++
 				if !documented[rule] {
-					t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)",
+					t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/tests.md says why (%q)",
 						c.id, err, c.valid, rule)
 				}
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A deviation is a rule, named in docs/evidence/correctness.md, by which a result differs from a
+// A deviation is a rule, named in docs/evidence/tests.md, by which a result differs from a
 // suite's.
 type deviation struct {
 	name     string
@@ -157,7 +157,7 @@ var tableRow = regexp.MustCompile(`(?m)^\| \*\*([^*]+)\*\* \|`)
 
 // documentedRules reads the names of the rules off the page.
 func documentedRules(t *testing.T) map[string]bool {
-	page, err := os.ReadFile("../../../docs/evidence/correctness.md")
+	page, err := os.ReadFile("../../../docs/evidence/tests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func documentedRules(t *testing.T) map[string]bool {
 
 	for _, d := range slices.Concat(deviations, formDeviations) {
 		if !rules[d.name] {
-			t.Errorf("docs/evidence/correctness.md has no rule %q", d.name)
+			t.Errorf("docs/evidence/tests.md has no rule %q", d.name)
 		}
 	}
 

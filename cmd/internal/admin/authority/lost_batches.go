@@ -105,7 +105,7 @@ func (a *Authority) resendLostBatches(
 	}
 
 	if missingNumbers != nil {
-		return fmt.Errorf("the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
+		return fmt.Errorf("the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/reference/backup.md",
 			firstNumber, lastNumber, filepath.Dir(archivedBatchFile(a.dir, firstNumber)),
 			strings.Join(missingNumbers, ", "))
 	}
@@ -113,7 +113,7 @@ func (a *Authority) resendLostBatches(
 	for number := firstNumber; number <= lastNumber; number++ {
 		err := a.resendArchivedBatch(number, now, send)
 		if isRejected(err) { // not wrapped: the refusal concerns this batch, not the caller's
-			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/operate/backup.md",
+			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/reference/backup.md",
 				number, err)
 		}
 

@@ -218,7 +218,7 @@ func TestNumbersAreReused(t *testing.T) {
 	}
 }
 
-// The procedure in docs/operate/backup.md works when no copy of the lost batches exists.
+// The procedure in docs/reference/backup.md works when no copy of the lost batches exists.
 func TestContinueWithoutLostBatches(t *testing.T) {
 	a, dir, c := newAuthorityWithThreeBatches(t)
 	third := c.accepted[2]

@@ -109,7 +109,7 @@ func (in *installation) checkKey(kind config.KeyKind, key keyFile, stagedKeys []
 
 	if in.isKeyStillNeeded(kind, key, stagedKeys) {
 		return trust.Refuse(trust.Rollback,
-			"the bundle is missing this node's newest %s key, which is in %s; use the key directory that has the key, or import it with `hutong province discard --restore --old-node DIR` from a copy of this node's directory (docs/operate/runbook.md)",
+			"the bundle is missing this node's newest %s key, which is in %s; use the key directory that has the key, or import it with `hutong province discard --restore --old-node DIR` from a copy of this node's directory (docs/reference/backup.md)",
 			string(kind), key.name)
 	}
 

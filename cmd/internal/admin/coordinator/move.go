@@ -37,7 +37,7 @@ func (c *Coordinator) AdmitMove(
 	// Once the pilot is a member, it would block the raise, because it cannot report before it has moved.
 	if version := move.PilotList.Policy.FormatVersion; version > c.Draft.Policy.FormatVersion {
 		return nil, trust.Refuse(trust.NotReady,
-			"the pilot has format version %d, but this federation still has version %d; raise it, which cannot be undone (docs/coordinate/routine.md), and publish that list before you admit the pilot",
+			"the pilot has format version %d, but this federation still has version %d; raise it, which cannot be undone (docs/reference/federation.md), and publish that list before you admit the pilot",
 			version, c.Draft.Policy.FormatVersion)
 	}
 

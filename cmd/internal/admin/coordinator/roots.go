@@ -80,7 +80,7 @@ func (d Draft) DescribeRootCapacity() []phrase.Text {
 	lines := []phrase.Text{phrase.New("Places left for roots and single signers in the national list: %d of %d",
 		d.maxRoots()-len(d.Roots), d.maxRoots())}
 	if len(d.Roots) >= d.maxRoots()*3/4 {
-		lines = append(lines, phrase.New("warning: the places are running out. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead, or let provinces list their own single signers; see docs/coordinate/found.md."))
+		lines = append(lines, phrase.New("warning: the places are running out. The whole country shares them, and every renewal of a single signer takes another. Admit the signers' CAs instead, or let provinces list their own single signers; see docs/reference/federation.md."))
 	}
 
 	return lines
@@ -91,7 +91,7 @@ func (d Draft) DescribeRootCapacity() []phrase.Text {
 func (d Draft) checkRootCount() error {
 	if len(d.Roots) > d.maxRoots() {
 		return trust.Refuse(trust.TooLarge,
-			"the national list would have %d roots and single signers, but format version %d allows only %d; admit the root of the signers' CA instead of each signer, or let provinces list their own single signers; see docs/coordinate/found.md",
+			"the national list would have %d roots and single signers, but format version %d allows only %d; admit the root of the signers' CA instead of each signer, or let provinces list their own single signers; see docs/reference/federation.md",
 			len(d.Roots), d.Policy.FormatVersion, d.maxRoots())
 	}
 

@@ -83,7 +83,7 @@ func (p *Province) SetPlainHTTP(enabled bool) error {
 	})
 }
 
-// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md.
+// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/reference/assessment.md.
 // Call WriteBundles afterwards.
 func (p *Province) SetSignedConfiguration(enabled bool) error {
 	return p.updateState(func(s *State) error {

@@ -130,7 +130,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result RevocationResult, err er
 	for _, pair := range pairs {
 		for _, c := range pair.Leaves() {
 			if c.IsCA {
-				return result, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
+				return result, errors.New("a CA cannot be revoked; docs/reference/assessment.md describes how to replace it")
 			}
 
 			if !slices.Contains(result.Keys, c.CanonicalKeyID()) {

@@ -33,13 +33,13 @@ func BundleTasks(dir string, states []api.NodeState) (found []tasks.Task) {
 
 	if !c.mayWrite() {
 		addTask(fmt.Sprintf("another copy of the key directory has made the bundle of %s", joinNames(c.FromOtherCopy)),
-			"Use that copy. If it is lost, see \"Only an old copy is left\" in docs/operate/runbook.md.")
+			"Use that copy. If it is lost, see \"Only an old copy is left\" in docs/reference/backup.md.")
 		return found
 	}
 
 	if names := slices.Concat(c.NotWritten, c.NotInstalled); len(names) > 0 {
 		addTask(fmt.Sprintf("the newest bundle is not running on %s", joinNames(names)),
-			"Run `hutong province publish`, which writes any missing bundle. Then install the bundles and restart the nodes, one machine at a time (docs/operate/install.md).")
+			"Run `hutong province publish`, which writes any missing bundle. Then install the bundles and restart the nodes, one machine at a time (docs/operate/routine.md).")
 	}
 
 	if len(c.Stale) > 0 {

@@ -112,7 +112,7 @@ func (r *Report) RecordBundles(d Display, p *province.Province, nodes *Nodes) {
 	}
 
 	if !c.mayWrite() {
-		r.AddPending("another copy of the key directory has made the bundle of %s; use that copy, or see \"Only an old copy is left\" in docs/operate/runbook.md",
+		r.AddPending("another copy of the key directory has made the bundle of %s; use that copy, or see \"Only an old copy is left\" in docs/reference/backup.md",
 			joinNames(c.FromOtherCopy))
 		return // any other advice would spread the bundles of this copy
 	}
@@ -224,7 +224,7 @@ func WarnOfUntrustedCertificates(d Display, p *province.Province) {
 	}
 
 	for _, name := range names {
-		d.Warnf("warning: the HTTPS certificate of %s does not chain to the province's CA, so authorities with existing profiles, mirrors and the coordinator cannot connect unless they have its CA. Put that certificate on nginx instead (docs/operate/routine.md), remove https.pem and https-key.pem from %s, and pack again.\n",
+		d.Warnf("warning: the HTTPS certificate of %s does not chain to the province's CA, so authorities with existing profiles, mirrors and the coordinator cannot connect unless they have its CA. Put that certificate on nginx instead (docs/operate/install.md), remove https.pem and https-key.pem from %s, and pack again.\n",
 			name, "nodes/"+name)
 	}
 }

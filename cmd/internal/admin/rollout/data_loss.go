@@ -24,7 +24,7 @@ func (s *Nodes) CheckNoDataLoss(hasPublished, wasInForce bool) error {
 	}
 
 	err := trust.Refuse(trust.Rollback,
-		"the cluster has no trust list, although this province has published one: the cluster has lost its data, and publishing a list would make revoked credentials valid. Restore a backup with `hutong backup restore FILE`, or wait until the cluster has recovered its data from other provinces and `hutong status loss` shows a report. If neither is possible, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)")
+		"the cluster has no trust list, although this province has published one: the cluster has lost its data, and publishing a list would make revoked credentials valid. Restore a backup with `hutong backup restore FILE`, or wait until the cluster has recovered its data from other provinces and `hutong status loss` shows a report. If neither is possible, ask the coordinator to run `hutong national new-epoch CODE` (docs/reference/backup.md)")
 	if wasInForce {
 		return err
 	}

@@ -19,7 +19,7 @@ func (s *Nodes) checkHasMovedData(p *province.Province) error {
 	}
 
 	return trust.Refuse(trust.Rollback,
-		"this node does not have the pilot's data, and publishing a list would make revoked credentials valid. Stop it, and install the bundle on the pilot's own server, in the node's existing directory. If that data is lost, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)")
+		"this node does not have the pilot's data, and publishing a list would make revoked credentials valid. Stop it, and install the bundle on the pilot's own server, in the node's existing directory. If that data is lost, ask the coordinator to run `hutong national new-epoch CODE` (docs/reference/backup.md)")
 }
 
 // checkCanPublishOffline refuses to write the first trust list after a move to a file, because

@@ -96,7 +96,7 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 			}
 
 			if result.New+result.Changed > 0 && omitsReason(crls[i]) {
-				w.Printf("The CRL revokes certificates without giving a reason. If one of them belongs to an authority, that authority's earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n")
+				w.Printf("The CRL revokes certificates without giving a reason. If one of them belongs to an authority, that authority's earlier licences may be indeterminate until it affirms them; see docs/reference/authorities.md.\n")
 			}
 
 			w.Printf("Unless the nodes fetch this CA's CRLs, keep importing them, the next one by %s. Otherwise all licences under this CA become indeterminate after the grace period.\n",

@@ -208,7 +208,7 @@ func newBackupRestoreCommand() *cobra.Command {
 	var memberArgs []string
 	c := cli.Command("restore FILE", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
-	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md.
+	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/runbook.md.
 
 After the loss of a whole cluster, restore every node that the backup lists from the same file,
 then start the nodes. If some nodes are gone or have new addresses, list all nodes of the

@@ -26,7 +26,7 @@ func newClusterRecoverCommand() *cobra.Command {
 	var opts repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"Recover from the permanent loss of a majority: inspect a stopped node, or continue with that node alone")
-	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The
+	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/reference/nodes.md. The
 node must be stopped.
 
 --inspect shows the end of the node's log. Choose the node with the highest term and, among
@@ -104,7 +104,7 @@ func newClusterResyncCommand() *cobra.Command {
 	c := cli.Command("resync [--from ID]", cobra.NoArgs,
 		"Replace a stopped node's state with the majority's; the node keeps its vote")
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or
-a cluster whose nodes disagree with no majority; see docs/operate/nodes.md.
+a cluster whose nodes disagree with no majority; see docs/reference/nodes.md.
 
 This node must be stopped and the others must be running. First install the same version
 of hutong as on the other nodes. The command copies the state that a majority of all voters agree

@@ -15,7 +15,7 @@ func newClusterUpgradeCommand() *cobra.Command {
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
 	c.Long = `Shows the cluster version in force and the newest version that each node supports. Until you
 run this command with --finalize, a new release keeps the rules and data formats in force, so
-that it can run beside the previous one. Take a backup before you finalize. See docs/operate/nodes.md.`
+that it can run beside the previous one. Take a backup before you finalize. See docs/operate/routine.md.`
 	c.Flags().BoolVar(&finalize, "finalize", false,
 		"put the new cluster version in force; older releases cannot run afterwards")
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {

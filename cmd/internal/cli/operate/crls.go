@@ -136,7 +136,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 	}
 
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
-		w.Printf("Credentials are indeterminate until their CRL has been fetched at least once (see docs/operate/enrol.md).\n")
+		w.Printf("Credentials are indeterminate until their CRL has been fetched at least once (see docs/reference/crls.md).\n")
 	}
 }
 

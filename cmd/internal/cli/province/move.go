@@ -40,7 +40,7 @@ func newMoveCommand() *cobra.Command {
 node and no other member. It keeps working while the coordinator signs.
 
 With FILE, checks the national list that admits the pilot, and writes the bundle that moves the
-node. Everything that the pilot records until you install that bundle is kept. See docs/pilot.md.`
+node. Everything that the pilot records until you install that bundle is kept. See docs/reference/pilots.md.`
 	var digest trust.Digest
 	addDigestFlag(c, &digest)
 	flags := addNodeAddressFlag(c)

@@ -53,7 +53,7 @@ script, name signers by at least 16 digits of their fingerprints, because their 
 the samples.
 
 For a store with many authorities, pass the province's register with --authorities, and name only
-the platforms, by their fingerprints. See docs/operate/connect-store.md.`
+the platforms, by their fingerprints. See docs/issue/database.md.`
 	cli.ShowKeyFlags(c)
 	p := &pilotCommand{cmd: c}
 	f := c.Flags()
@@ -291,7 +291,7 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 
 	needsConnector := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual })
 	if needsConnector {
-		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
+		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/issue/database.md.")
 	}
 
 	if slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Manual }) {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -12,6 +13,7 @@ import (
 var (
 	relativeLink = regexp.MustCompile(`\]\(([\w./-]*)(?:#([^)]+))?\)`)
 	citedTest    = regexp.MustCompile("`(?:\\w+\\.)?((?:Test|Fuzz|Benchmark)[A-Z]\\w*|[\\w-]+\\.txtar)`")
+	citedPage    = regexp.MustCompile(`docs/[\w/-]+\.md`)
 	declaredTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)`)
 	heading      = regexp.MustCompile(`(?m)^#+ (.*)`)
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
@@ -77,6 +79,38 @@ func TestPagesReferToWhatExists(t *testing.T) {
 	}
 }
 
+// Messages, comments, alert rules and service files cite pages by their path in the repository.
+func TestPagesThatCodeCitesExist(t *testing.T) {
+	t.Chdir(repository)
+	citationCount := 0
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+
+		if d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "recorded"}, d.Name()) {
+			return filepath.SkipDir
+		}
+
+		if !d.Type().IsRegular() || filepath.Ext(path) == ".md" {
+			return nil
+		}
+
+		text, err := os.ReadFile(path)
+		for _, page := range citedPage.FindAllString(string(text), -1) {
+			citationCount++
+			if _, err := os.Stat(page); err != nil {
+				t.Errorf("%s cites %s, which does not exist", path, page)
+			}
+		}
+
+		return err
+	})
+	if err != nil || citationCount < 100 {
+		t.Fatalf("found %d citations, want at least 100: %v", citationCount, err)
+	}
+}
+
 func TestPagesNameEveryBenchmark(t *testing.T) {
 	t.Chdir(repository)
 	page, err := os.ReadFile("docs/evidence/speed.md")
@@ -107,7 +141,7 @@ func TestPagesNameEveryBenchmark(t *testing.T) {
 // The README of these directories is their index.
 func TestIndexesListEveryPage(t *testing.T) {
 	t.Chdir(repository)
-	for _, pattern := range []string{"docs/decisions/*.md", "docs/formats/*.md"} {
+	for _, pattern := range []string{"docs/decisions/*.md", "docs/formats/*.md", "docs/reference/*.md"} {
 		dir := filepath.Dir(pattern)
 		index, err := os.ReadFile(dir + "/README.md")
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 // oldReleasePattern matches the ways of naming a release before 1.3.0, but not other numbers.
 var oldReleasePattern = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	`\b(releases?|hutong|runs?|before|since|until|up to|upgraded? to)[ -]1\.[012](\.\d)?([^.\d]|\.\D|\.?$)`,
-	`(^|[^.\w])1\.[012]\.0([^.\d]|\.\D|\.?$)`,
+	`(^|[^./\w])1\.[012]\.0([^.\d]|\.\D|\.?$)`,
 	`before (release )?1\.3`,
 	`release candidate|候选版本|\b1\.[012] ?(版|或更)`,
 }, "|"))
@@ -39,11 +39,17 @@ func TestOldReleasePattern(t *testing.T) {
 	}
 }
 
-// Only a migration may know which release wrote some data; see rule 5 of CONTRIBUTING.md.
+// Only a migration may know which release wrote some data, and no page tells the story of one;
+// see rule 5 of CONTRIBUTING.md.
 func TestOnlyMigrationsNameOldReleases(t *testing.T) {
-	const thisFile = "cmd/internal/dev/lint/releases_test.go"
+	exemptFiles := []string{
+		"cmd/internal/dev/lint/releases_test.go",
+		"CHANGELOG.md",    // has the upgrade steps
+		"CONTRIBUTING.md", // states this rule
+		"SECURITY.md",     // says how long a release candidate is supported
+	}
 	t.Chdir(repository)
-	extensions := []string{".go", ".js", ".html", ".java", ".py", ".sh", ".txt", ".txtar", ".yml", ".yaml"}
+	extensions := strings.Fields(".go .js .html .java .py .sh .txt .txtar .yml .yaml .md")
 	trusttest.Must(0, filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -53,7 +59,7 @@ func TestOnlyMigrationsNameOldReleases(t *testing.T) {
 			return fs.SkipDir
 		}
 
-		isExempt := strings.Contains(path, "migrat") || filepath.ToSlash(path) == thisFile
+		isExempt := strings.Contains(path, "migrat") || slices.Contains(exemptFiles, filepath.ToSlash(path))
 		if entry.IsDir() || isExempt || !slices.Contains(extensions, filepath.Ext(path)) {
 			return nil
 		}

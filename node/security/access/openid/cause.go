@@ -10,7 +10,7 @@ import (
 )
 
 // A Cause is a short code that says why a sign-in failed. The log shows it, the sign-in page has a
-// text for each, and docs/operate/routine.md has the remedies.
+// text for each, and docs/reference/access.md has the remedies.
 type Cause string
 
 // The causes, in the order in which they can occur during a sign-in.

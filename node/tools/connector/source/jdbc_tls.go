@@ -13,7 +13,7 @@ import (
 // address does not show. The driver does not see the suffix.
 const trustedNetworkSuffix = "#trusted-network"
 
-var errJDBCWithoutTLS = errors.New("the jdbc: address does not require TLS, so the password and the rows could cross the network unencrypted; add the driver's option for TLS (docs/reference/connector.md), or end the address with #trusted-network on a network that you trust")
+var errJDBCWithoutTLS = errors.New("the jdbc: address does not require TLS, so the password and the rows could cross the network unencrypted; add the driver's option for TLS (docs/reference/databases.md), or end the address with #trusted-network on a network that you trust")
 
 // A tlsOption is an option with which a JDBC driver refuses a server without TLS.
 type tlsOption struct {

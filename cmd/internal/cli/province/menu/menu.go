@@ -103,7 +103,7 @@ func (d *Dialog) AskForManual(choice *enrol.Choice) (hasManual bool, err error) 
 		return false, nil
 	}
 
-	question := phrase.New("Which of them will manage statuses in the browser instead of connecting a database? Their licences are valid until an officer revokes them, but an officer must first affirm each file that has no licence identifier. No licence of the other authorities is valid until their databases are connected. Enter the numbers, or nothing if all will connect a database.")
+	question := phrase.New("Which of them will manage statuses in the browser instead of connecting a database? An officer must affirm each of their licences, which is then valid until it expires or is revoked. No licence of the other authorities is valid until their databases are connected. Enter the numbers, or nothing if all will connect a database.")
 	err = d.Prompter.Ask(ManualFlag, question, func(answer string) error {
 		names := cli.SplitAnswer(answer)
 		hasManual = len(names) > 0
