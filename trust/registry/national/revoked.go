@@ -83,6 +83,12 @@ func (d *Document) Revocation(c *certs.Certificate) (r Revocation, isRevoked boo
 	return r, isRevoked
 }
 
+// HasCRLOf reports whether the coordinator has imported a CRL of this issuer, even an empty one.
+func (d *Document) HasCRLOf(issuer certs.Name) bool {
+	_, hasCRL := d.revocations[issuer]
+	return hasCRL
+}
+
 // MayBeReplacement reports whether the reason is one that a root gives when it certifies a CA's key
 // again: superseded, or no reason at all.
 func (r Revocation) MayBeReplacement() bool {
