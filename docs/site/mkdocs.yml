@@ -32,9 +32,21 @@ nav:
   - Coordinator | 协调方: [coordinate/found.md, coordinate/*.md]
   - Integrator | 系统集成: [integrate/*.md]
   - Reference | 参考:
-      - reference/README.md
+      - Overview | 总览: reference/README.md
       - glossary.md
       - reference/*.md
+      - Checking | 核验:
+          [reference/reasons.md, reference/counter.md, reference/offline.md]
+      - Statuses | 证照状态:
+          [reference/statuses.md, reference/sealed-files.md, reference/tables.md, reference/connector.md, reference/databases.md]
+      - The trust list | 信任清单:
+          [reference/anchors.md, reference/renewals.md, reference/crls.md, reference/authorities.md]
+      - Installing | 安装:
+          [reference/sizing.md, reference/deployment.md, reference/settings.md, reference/pilots.md, reference/mirrors.md, reference/assessment.md]
+      - Operating | 运维:
+          [reference/tasks.md, reference/access.md, reference/nodes.md, reference/backup.md, reference/records.md, reference/metrics.md, reference/federation.md]
+      - Programming | 开发对接:
+          [reference/api.md, reference/clients.md, reference/services.md, reference/stores.md, reference/sharing.md]
       - Security | 安全: [secure/threat-model.md, secure/*.md]
       - Evidence | 验证材料: [evidence/*.md]
       - spec.md

@@ -112,8 +112,13 @@ func TestServedDocumentIsForIntegrators(t *testing.T) {
 
 	operations := d.operations()
 	routePattern := regexp.MustCompile(`(GET|POST) /v1/[\w/{}.-]+`)
-	for _, page := range []string{"http.md", "services.md", "portal.md"} {
-		text := string(trusttest.Must(os.ReadFile("../../../docs/integrate/" + page)))
+	for _, page := range []string{
+		"docs/integrate/http.md",
+		"docs/integrate/stores.md",
+		"docs/reference/api.md",
+		"docs/reference/services.md",
+	} {
+		text := string(trusttest.Must(os.ReadFile("../../../" + page)))
 		for _, named := range routePattern.FindAllString(text, -1) {
 			if _, ok := operations[strings.Replace(named, "/pages/1", "/pages/{number}", 1)]; !ok {
 				t.Errorf("%s names %s; add it to provisionalIntegratorRoutes", page, named)
