@@ -141,7 +141,7 @@ func (w *world) isLinked(file *licence) bool {
 }
 
 // addImpliedEffects completes a draft about a licence with several names. It leaves out a file's statuses
-// whose reach depends on earlier events: see "Limits" in docs/evidence/tests.md.
+// whose reach depends on earlier events: see "Limits of the model" in docs/evidence/tests.md.
 func (w *world) addImpliedEffects(d *draft) {
 	l := d.licence
 	f := &d.fact

@@ -2,7 +2,7 @@
 // memory and disk that grow without bound. It runs a federation of real processes under load and
 // advances their clocks day by day, with faults, restarts and renewals on the way. It checks every
 // verdict, every warning and the nodes' use of resources. TestSoak runs it, and
-// docs/evidence/tests.md has the results.
+// docs/evidence/tests.md describes it.
 package soak
 
 import (
