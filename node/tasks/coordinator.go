@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -107,13 +107,5 @@ func rootCRLDueItems(n *national.Document, now trust.Time) []api.DueAction {
 
 // hasRootCRL reports whether n has a CRL of a root that it still lists.
 func hasRootCRL(n *national.Document) bool {
-	for _, root := range n.Roots {
-		for _, crl := range n.RevokedCertificates {
-			if bytes.Equal(crl.Issuer, root.RawSubject) {
-				return true
-			}
-		}
-	}
-
-	return false
+	return slices.ContainsFunc(n.Roots, func(root *certs.Certificate) bool { return n.HasCRLOf(root.Subject()) })
 }

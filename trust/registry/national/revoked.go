@@ -3,6 +3,7 @@ package national
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -85,8 +86,9 @@ func (d *Document) Revocation(c *certs.Certificate) (r Revocation, isRevoked boo
 
 // HasCRLOf reports whether the coordinator has imported a CRL of this issuer, even an empty one.
 func (d *Document) HasCRLOf(issuer certs.Name) bool {
-	_, hasCRL := d.revocations[issuer]
-	return hasCRL
+	return slices.ContainsFunc(d.RevokedCertificates, func(crl RootCRL) bool {
+		return certs.CanonicalName(crl.Issuer) == issuer
+	})
 }
 
 // MayBeReplacement reports whether the reason is one that a root gives when it certifies a CA's key

@@ -1,3 +1,5 @@
+// Package state records the Raft logs that a release applies. .ci/record copies these files into
+// that release's consensus/state; they do not compile here.
 package state
 
 import (
