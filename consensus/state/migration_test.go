@@ -12,7 +12,7 @@ import (
 
 // clusterVersionsByRelease has the MaxClusterVersion of each release, as docs/reference/stability.md
 // states it.
-var clusterVersionsByRelease = map[string]uint64{"1.0.0": 1, "1.1.0": 1, "1.2.0": 1, "1.3.0": 2}
+var clusterVersionsByRelease = map[string]uint64{"1.0.0": 1, "1.1.0": 1, "1.2.0": 1, "1.3.0": 2, "1.4.0": 2}
 
 // The nodes of a cluster run two releases during an upgrade. So a release keeps the encoding of commands,
 // and a command of a new cluster version has no effect until that version is in force.

@@ -6,7 +6,7 @@
 
   <groupId>org.hutong</groupId>
   <artifactId>hutong-client</artifactId>
-  <version>1.3.0</version>
+  <version>1.4.0</version>
   <name>Hutong client</name>
   <description>Verifies electronic credentials and reports their statuses through a Hutong node.</description>
 

@@ -39,7 +39,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: hutong}
       containers:
         - name: hutong
-          image: hutong:1.3.0
+          image: hutong:1.4.0
           args: [node, run, --config, /etc/hutong/$(POD)/node.yaml]
           env:
             - name: POD

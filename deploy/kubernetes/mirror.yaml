@@ -29,7 +29,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hutong
-          image: hutong:1.3.0
+          image: hutong:1.4.0
           args: [node, run, --config, /etc/hutong/node.yaml]
           ports:
             - {name: https, containerPort: 8100}

@@ -27,7 +27,7 @@ import (
 var (
 	// Version is the release that this source code belongs to or is leading up to, in Semantic
 	// Versioning 2.0.0 format.
-	Version = "1.3.0"
+	Version = "1.4.0"
 	// Commit is empty unless the program was built for a release.
 	Commit string
 )
