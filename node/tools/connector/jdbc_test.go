@@ -279,7 +279,13 @@ func (o *office) assertReaderIsReplaced(signal syscall.Signal, wantErr string) {
 	c, closeConnector := o.openConnector()
 	defer closeConnector()
 
-	_, err := c.RunPass(o.Context())
+	// On a busy machine, a short timeout can end a pass while Java is still starting.
+	var err error
+	o.waitFor("a reader has sent its first row", func() bool {
+		_, err = c.RunPass(o.Context())
+		return hasSignalled.Load()
+	})
+
 	assertExplains(o, signal.String(), err, wantErr)
 	if pids := o.findReaders(); len(pids) > 0 {
 		o.Errorf("the failed readers %v are still there", pids)
