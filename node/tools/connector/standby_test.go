@@ -3,6 +3,7 @@
 package connector_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A standbyOffice reads its table from a PostgreSQL standby, with an ordinary account.
@@ -21,22 +23,40 @@ type standbyOffice struct {
 
 func TestStandby(t *testing.T) {
 	w := startWorld(t, config.Rate{}, noSecondOfficer)
-	for name, test := range map[string]func(*standbyOffice){
+	tests := map[string]func(*standbyOffice){
 		"it keeps up with an idle primary":     testIdlePrimary,
 		"it has lost its primary":              testDisconnectedStandby,
 		"it has paused its replay":             testPausedStandby,
 		"it delays its replay":                 testDelayedStandby,
 		"it has replayed nothing since a stop": testStandbyOfUnknownAge,
 		"it refuses the question":              testUndetectableStandby,
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) { test(w.newStandbyOffice(t)) })
+	}
+
+	for _, name := range []string{
+		"it keeps up with an idle primary",
+		"it has lost its primary",
+		"it has replayed nothing since a stop",
+		"it refuses the question",
 	} {
-		t.Run(name, func(t *testing.T) {
-			o := w.newDatabaseOffice(t, servers.StartForTest(t, servers.StartPostgreSQL), 10)
-			o.execSQL("CREATE ROLE reader LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO reader", servers.DatabasePassword)
-			standby := servers.StartForTest(t, o.db.StartStandby)
-			o.database.Address = strings.Replace(standby.Address, "//hutong:", "//reader:", 1)
-			test(&standbyOffice{o, standby})
+		t.Run(name+", through JDBC", func(t *testing.T) {
+			o := w.newStandbyOffice(t)
+			o.database.Address = fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/postgres?user=reader&password=%s",
+				o.standby.Port, servers.DatabasePassword)
+			o.database.ClassPath = tier.RequireTool(t, "/usr/share/java/postgresql.jar") + ":" + tier.JavaClient(t)
+			tests[name](o)
 		})
 	}
+}
+
+func (w *world) newStandbyOffice(t *testing.T) *standbyOffice {
+	o := w.newDatabaseOffice(t, servers.StartForTest(t, servers.StartPostgreSQL), 10)
+	o.execSQL("CREATE ROLE reader LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO reader", servers.DatabasePassword)
+	standby := servers.StartForTest(t, o.db.StartStandby)
+	o.database.Address = strings.Replace(standby.Address, "//hutong:", "//reader:", 1)
+	return &standbyOffice{o, standby}
 }
 
 func (o *standbyOffice) read() source.ReadResult {

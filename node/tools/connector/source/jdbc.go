@@ -45,6 +45,8 @@ type jdbcDialer struct {
 	args        []string
 	address     string
 	lastFailure atomic.Pointer[connectFailure]
+
+	isReplayStatementRefused atomic.Bool
 }
 
 // A connectFailure records that a reader could not connect to the database.
@@ -60,6 +62,7 @@ type jdbcConn struct {
 	input   io.WriteCloser
 	output  io.Closer // the pipe that stream reads
 	stream  *jdbcStream
+	replay  replayState // at the start of the last query
 }
 
 func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error), error) {
@@ -82,11 +85,11 @@ func newJDBCDialer(cfg DatabaseConfig) (func(context.Context) (connection, error
 		args:    append(slices.Clone(javaOptions), "-cp", cfg.ClassPath, jdbcReaderClass, javaZoneName(cfg.Zone)),
 		address: address,
 	}
-	return dialer.dial, nil
+	return func(ctx context.Context) (connection, error) { return dialer.dial(ctx) }, nil
 }
 
 // dial starts a reader. For jdbcReconnectDelay after a reader could not connect, it returns that error instead.
-func (d *jdbcDialer) dial(ctx context.Context) (connection, error) {
+func (d *jdbcDialer) dial(ctx context.Context) (*jdbcConn, error) {
 	if failure := d.lastFailure.Load(); failure != nil && time.Since(failure.failedAt) < jdbcReconnectDelay {
 		return nil, failure.err
 	}
@@ -184,7 +187,35 @@ func (j *jdbcConn) logIn(ctx context.Context) error {
 	return err
 }
 
+// replaceReader starts a reader in place of one that has failed.
+func (j *jdbcConn) replaceReader(ctx context.Context) error {
+	next, err := j.dialer.dial(ctx)
+	if err != nil {
+		return err
+	}
+
+	j.close()
+	next.replay = j.replay
+	*j = *next
+	return nil
+}
+
 func (j *jdbcConn) query(
+	ctx context.Context,
+	statement string,
+	onHeader func([]resultColumn) error,
+	onRow func([][]byte) error,
+) error {
+	if err := j.readReplayState(ctx); err != nil {
+		return err
+	}
+
+	return j.runStatement(ctx, statement, onHeader, onRow)
+}
+
+func (j *jdbcConn) lastReplayState() replayState { return j.replay }
+
+func (j *jdbcConn) runStatement(
 	ctx context.Context,
 	statement string,
 	onHeader func([]resultColumn) error,

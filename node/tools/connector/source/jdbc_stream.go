@@ -214,8 +214,15 @@ func (f *jdbcFailure) explain() error {
 			f.formatCodes())
 	}
 
-	return fmt.Errorf("the query has failed in the JDBC driver (%s); check that the server is running, and run SELECT * FROM (QUERY) q manually to see the message",
+	err := fmt.Errorf("the query has failed in the JDBC driver (%s); check that the server is running, and run SELECT * FROM (QUERY) q manually to see the message",
 		f.formatCodes())
+	return &jdbcQueryError{error: err, sqlState: f.SQLState}
+}
+
+// A jdbcQueryError is the failure of a statement.
+type jdbcQueryError struct {
+	error
+	sqlState string // may be any text; never print it
 }
 
 var sqlStatePattern = regexp.MustCompile(`^[0-9A-Z]{5}$`)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -13,6 +14,11 @@ import (
 type replayState struct {
 	state        StandbyState
 	lastCommitAt time.Time // by the primary's clock; set for StandbyBehind
+}
+
+// A replayReporter is a connection that asks its server for the replayState before each query.
+type replayReporter interface {
+	lastReplayState() replayState
 }
 
 // replayStatement returns whether the server may be behind, and when the last transaction that it has
@@ -33,7 +39,7 @@ func (p *postgresConn) readReplayState(ctx context.Context) error {
 	}
 
 	results, err := p.conn.Exec(ctx, replayStatement).ReadAll()
-	if serverErr, ok := errors.AsType[*pgconn.PgError](err); ok && !isPassingFailure(serverErr) {
+	if serverErr, ok := errors.AsType[*pgconn.PgError](err); ok && !isPassingFailure(serverErr.Code) {
 		p.replay = replayState{state: StandbyUndetectable}
 		if err := p.conn.Exec(ctx, "ROLLBACK").Close(); err != nil {
 			return err
@@ -46,28 +52,58 @@ func (p *postgresConn) readReplayState(ctx context.Context) error {
 		return err
 	}
 
-	p.replay = parseReplayState(results)
+	var row [][]byte
+	if len(results) == 1 && len(results[0].Rows) == 1 {
+		row = results[0].Rows[0]
+	}
+
+	p.replay = parseReplayState(row)
 	return nil
 }
 
+// readReplayState sets j.replay if the driver is PostgreSQL's. A reader exits after any error, so if the server
+// refuses the statement, j gets a new reader, and no later reader asks again.
+func (j *jdbcConn) readReplayState(ctx context.Context) error {
+	if !strings.HasPrefix(j.dialer.address, "jdbc:postgresql:") {
+		return nil
+	}
+
+	j.replay = replayState{state: StandbyUndetectable}
+	if j.dialer.isReplayStatementRefused.Load() {
+		return nil
+	}
+
+	ignoreHeader := func([]resultColumn) error { return nil }
+	err := j.runStatement(ctx, replayStatement, ignoreHeader, func(row [][]byte) error {
+		j.replay = parseReplayState(row)
+		return nil
+	})
+	if queryErr, ok := errors.AsType[*jdbcQueryError](err); ok && !isPassingFailure(queryErr.sqlState) {
+		j.dialer.isReplayStatementRefused.Store(true)
+		return j.replaceReader(ctx)
+	}
+
+	return err
+}
+
 // isPassingFailure reports whether an error concerns the moment and not the statement: a lost connection, a
-// conflict with recovery, a lack of resources, or a cancellation.
-func isPassingFailure(serverErr *pgconn.PgError) bool {
-	switch serverErr.Code[:min(len(serverErr.Code), 2)] {
-	case "08", "40", "53", "55", "57":
+// conflict with recovery, a lack of resources, a cancellation, or a driver's own error without an SQLSTATE.
+func isPassingFailure(sqlState string) bool {
+	switch sqlState[:min(len(sqlState), 2)] {
+	case "", "08", "40", "53", "55", "57":
 		return true
 	}
 
 	return false
 }
 
-func parseReplayState(results []*pgconn.Result) replayState {
-	if len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != 2 {
+// parseReplayState parses the result of replayStatement.
+func parseReplayState(row [][]byte) replayState {
+	if len(row) != 2 {
 		return replayState{state: StandbyUndetectable}
 	}
 
-	row := results[0].Rows[0]
-	if string(row[0]) != "t" {
+	if mayBeBehind, _ := strconv.ParseBool(string(row[0])); !mayBeBehind { // NULL counts as false
 		return replayState{state: StandbyNone}
 	}
 
