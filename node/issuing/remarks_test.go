@@ -68,7 +68,7 @@ func TestJSONEventsLosePersonalRemarks(t *testing.T) {
 	w := newRemarkWorld(t)
 	events := []api.Event{
 		api.EventFromLog(new(revocationWithRemarks(1, "违法", "sync:missing"))),
-		api.EventFromLog(new(revocationWithRemarks(2, personalRemark, "sync:吊销"))),
+		api.EventFromLog(new(revocationWithRemarks(2, personalRemark, "sync:张三吊销"))),
 		api.EventFromLog(new(revocationWithRemarks(3, "停业", "sync@drugs:13800138000"))),
 	}
 	for _, attempt := range []string{"first", "repeated"} {
@@ -113,6 +113,30 @@ func TestRepeatedRequestWithPublishedRemark(t *testing.T) {
 	otherEvent := api.EventFromLog(new(revocationWithRemarks(2, personalRemark, "")))
 	resp := w.postEvents(apitest.BatchesPath, "key", otherEvent)
 	apitest.AssertProblem(t, resp.Result(), http.StatusConflict, "key-reused")
+}
+
+// A connector of 1.3.0 repeats its table's status word in each event.
+func TestSignedBatchWithAStatusWord(t *testing.T) {
+	for code, want := range map[string]int{
+		"sync:吊销":            http.StatusOK,
+		"sync@drugs:revoked": http.StatusOK,
+		"sync:正常":            http.StatusOK,
+		"sync:张三吊销":          http.StatusBadRequest,
+	} {
+		w := newRemarkWorld(t)
+		event := revocationWithRemarks(1, "", code)
+		event.Effective = trust.TimeOf(time.Now()) - 60
+		resp := w.server.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: api.BatchMediaType,
+			Token:       w.SigningIssuerToken,
+			Body:        string(w.SigningIssuer.NextBatch(event)),
+		})
+		if resp.Code != want {
+			t.Errorf("a batch with the code %q gets %d, want %d", code, resp.Code, want)
+		}
+	}
 }
 
 func TestSignedBatchWithPersonalRemark(t *testing.T) {

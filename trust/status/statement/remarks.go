@@ -31,7 +31,7 @@ var (
 		"the whole country can read a reason and nobody can erase it, so it must be one of these terms: %s",
 		strings.Join(Reasons, " "))
 	ErrUnknownStatusCode = errors.New(
-		"the whole country can read a source status code and nobody can erase it, so your system's own codes are not published; omit it")
+		"the whole country can read a source status code and nobody can erase it, so your system's own codes are not published; omit it, or upgrade the connector that has sent it")
 )
 
 var (
@@ -122,9 +122,16 @@ func publishedStatusCode(e *statuslog.Event) string {
 	switch {
 	case source != ConnectorCodePrefix && (!isNamed || statuslog.CheckSourceName(name) != nil):
 		return ""
-	case slices.Contains(connectorMarks, mark):
+	case slices.Contains(connectorMarks, mark), isStatusName(mark):
 		return code
 	}
 
 	return source
+}
+
+// isStatusName reports whether word is a standard name of a status. It says no more than the event's status
+// does, so refusing a signed revocation for it would protect nobody.
+func isStatusName(word string) bool {
+	_, err := statuslog.ParseStatus(word)
+	return err == nil || word == "正常"
 }
