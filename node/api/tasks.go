@@ -65,6 +65,8 @@ type AuthorityDetail struct {
 	UncheckedAnchors []string               `json:"uncheckedAnchors,omitzero"`
 	Interval         uint32                 `json:"interval,omitzero"` // the heartbeat interval, in seconds
 	Sources          []registry.SourceState `json:"sources,omitzero"`
+	// from this time on, a licence that the authority has not listed is indeterminate
+	PositiveSince trust.Time `json:"positiveSince,omitzero"`
 	// the authority's tokens and sign-in certificates; accounts at an identity provider are unknown
 	Accounts []AuthorityAccount `json:"accounts"`
 	Refusals Refusals           `json:"refusals"`

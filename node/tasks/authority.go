@@ -20,6 +20,7 @@ func (s *service) handleOfficerTasks(c *route.Call) error {
 	s.checkOwnStanding(&r, view, authority)
 	if province.List != nil {
 		s.checkSources(&r, view, authority)
+		r.checkListingNotice(province.List.PositiveSince(authority), now)
 		r.checkOwnCertificates(expiringCertificates(province.List, authority, now), now)
 	}
 
@@ -112,6 +113,20 @@ func (r *report) checkHeartbeats(isOverdue bool, sources []registry.SourceState)
 	}
 }
 
+// checkListingNotice announces the start of an authority's positive coverage. The task lasts until then,
+// because the node does not know how many licences the authority has.
+func (r *report) checkListingNotice(positiveSince, now trust.Time) {
+	if positiveSince <= now {
+		return
+	}
+
+	task := r.addTask(LevelWarning, "listing", "every licence in force must be listed before the deadline", advice{
+		WhoAuthority,
+		"With a connector, make sure that it has been upgraded and that its query returns every licence. Otherwise affirm each file and code, in the console or with `hutong issuer affirm`. This task stays until the deadline.",
+	})
+	task.Until = positiveSince
+}
+
 // checkOwnCertificates is checkExpiring for an officer.
 func (r *report) checkOwnCertificates(certificates []api.ExpiringCertificate, now trust.Time) {
 	for _, c := range certificates {
@@ -163,6 +178,7 @@ func (s *service) handleAuthority(c *route.Call) error {
 	detail.CRLs = selectCRLs(s.readCRLs(c.R.Context(), &r).Partitions, isOwnAnchor)
 	detail.Interval = view.HeartbeatState(province, authority).Interval
 	detail.Sources = view.SourceStates(province, authority)
+	detail.PositiveSince = province.List.PositiveSince(authority)
 	detail.Gaps = s.describeAuthorityGaps(view, authority, 1)
 	detail.Accounts = s.accountsOf(authority)
 	detail.Refusals = s.refusalsOf(c.R.Context(), authority)
@@ -181,6 +197,7 @@ func (s *service) handleAuthority(c *route.Call) error {
 	problems.omitRefused(anchorsToCorrect)
 	r.checkAnchors(problems, operatorAnchorAdvice)
 	s.checkSources(&r, view, authority)
+	r.checkListingNotice(detail.PositiveSince, now)
 	r.checkCRLs(api.CRLs{Partitions: detail.CRLs, UncheckedAnchors: len(detail.UncheckedAnchors)})
 	r.checkExpiring(expiringCertificates(province.List, authority, now), now)
 	r.checkRefusals(detail.Refusals)

@@ -36,6 +36,7 @@ var consequences = map[string]string{
 	"former-peer":   "Whoever has a removed machine or its old key can still connect to other provinces as one of your nodes.",
 	"shrunk":        "A withdrawn or compromised anchor may be trusted again.",
 	"loss":          "Revoked licences may be judged valid.",
+	"listing":       "From then on, a licence that is not listed is indeterminate.",
 	"crl":           "Revoked seals may go unnoticed. Without a usable CRL, licences become indeterminate.",
 
 	"national-list":       "Without a valid national list, no licence passes verification anywhere.",

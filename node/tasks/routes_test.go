@@ -208,6 +208,37 @@ func TestExpiringSealIsATaskOfItsOwnAuthority(t *testing.T) {
 	})
 }
 
+func TestStartOfListingIsATaskUntilItArrives(t *testing.T) {
+	t.Parallel()
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}
+	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		province := f.Provinces[home]
+		police, health := province.Authorities[0], province.Authorities[1]
+		startsAt := f.Now().Add(time.Minute)
+		draft := province.DraftList()
+		for i := range draft.Anchors {
+			if draft.Anchors[i].Authority == police.Code {
+				draft.Anchors[i].StatusCoverage.PositiveSince = startsAt
+			}
+		}
+
+		trusttest.Must(0, f.Publish(ctx, draft))
+		time.Sleep(time.Second)
+		assertTaskKinds(t, f, officerPath, police.Token, "listing")
+		assertTaskKinds(t, f, officerPath, health.Token)
+
+		var detail api.AuthorityDetail
+		token := trusttest.Must(f.Clusters[0].Nodes[0].AddOperator("engineer"))
+		get(t, f, "/v1/authorities/"+police.Code, token, &detail)
+		if detail.PositiveSince != startsAt {
+			t.Errorf("PositiveSince = %s, want %s", detail.PositiveSince, startsAt)
+		}
+
+		time.Sleep(time.Minute)
+		assertTaskKinds(t, f, officerPath, police.Token)
+	})
+}
+
 func TestOfficersSeeOnlyTheirOwnRefusals(t *testing.T) {
 	t.Parallel()
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: twoAuthorities}}}

@@ -132,7 +132,7 @@ func explainLicence(
 		explainAuthority(detail),
 		explainType(licence.Type, detail),
 		explainHeartbeat(detail, slices.Contains(status.Overdue, licence.Issuer)),
-		explainStatus(status.DecidingStatus(licence.Issuer), status.Unlisted, now),
+		explainStatus(status.DecidingStatus(licence.Issuer), status.Unlisted, detail.PositiveSince, now),
 	)
 }
 
@@ -184,7 +184,8 @@ func explainHeartbeat(detail *api.AuthorityDetail, isOverdue bool) licenceFindin
 }
 
 // explainStatus words the entry of the licence's issuer, which may be nil.
-func explainStatus(entry *api.AuthorityStatus, isUnlisted bool, now trust.Time) licenceFinding {
+func explainStatus(entry *api.AuthorityStatus, isUnlisted bool, positiveSince, now trust.Time) licenceFinding {
+	const remedyList = "Check that the connector's query returns the licence, and read its report.csv. Without a connector, an officer affirms the licence."
 	isAdverse := entry != nil && entry.Status != statuslog.StatusValid
 	switch {
 	case isAdverse && entry.Status != statuslog.StatusExpired:
@@ -194,8 +195,10 @@ func explainStatus(entry *api.AuthorityStatus, isUnlisted bool, now trust.Time) 
 	case isUnlisted:
 		return newObstacle("status",
 			phrase.New("The authority has not listed the licence. Its row may be missing from the table, or new."),
-			tasks.WhoAuthority,
-			"Check that the connector's query returns the licence, and read its report.csv. Without a connector, an officer affirms the licence.")
+			tasks.WhoAuthority, remedyList)
+	case entry == nil && positiveSince > now:
+		text := phrase.New("The authority has not listed the licence, so it will be indeterminate from %s.", positiveSince)
+		return newObstacle("status", text, tasks.WhoAuthority, remedyList)
 	case entry == nil:
 		return licenceFinding{Check: "status", Text: phrase.New("The status log has nothing against the licence.")}
 	}

@@ -37,6 +37,14 @@ func TestExplainLicence(t *testing.T) {
 		{func(f *facts) { f.detail.Certificates[0].Status = list.Suspended }, "no granted seal", "没有已授权的印章"},
 		{func(f *facts) { f.status.Overdue = []string{"A"} }, "heartbeat is overdue", "心跳超时"},
 		{func(f *facts) { f.status.Unlisted = true }, "has not listed", "尚未登记"},
+		{func(f *facts) { f.detail.PositiveSince = now + 1 }, "No obstacle", "未发现障碍"},
+		{
+			func(f *facts) {
+				f.detail.PositiveSince = now + 1
+				f.status.Statuses = nil
+			},
+			"will be indeterminate from", "起将无法判定",
+		},
 		{func(f *facts) { f.status.NotFresh = true }, "out of date", "已过时"},
 		{func(f *facts) { f.status.Statuses[0].Expires = now - 1 }, "expired at", "到期"},
 		{setStatus(statuslog.StatusOther, "sync:bad-time"), "a date in the row", "日期缺失"},
