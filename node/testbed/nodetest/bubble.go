@@ -2,7 +2,10 @@ package nodetest
 
 import (
 	"context"
+	"os"
+	"os/signal"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +35,7 @@ func Run(t *testing.T, plan Plan, test func(t *testing.T, ctx context.Context, f
 func RunInBubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	t.Helper()
 	startMeter()
+	startSignalHandling()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(BubbleStart))
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // for the last timeouts, after all other cleanups
@@ -41,6 +45,14 @@ func RunInBubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 		test(t, ctx)
 	})
 }
+
+// startSignalHandling makes the runtime create its goroutine and channels for signals outside any bubble.
+// The process would crash if a command in a bubble were the first to call signal.Notify.
+var startSignalHandling = sync.OnceFunc(func() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	signal.Stop(signals)
+})
 
 // StartForTest is Start for a test. It sets plan.Dir if that is empty, and stops the nodes when the
 // test ends.
