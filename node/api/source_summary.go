@@ -57,7 +57,7 @@ var (
 	blockingProblems = []string{
 		"bad-time", "no-key", "bad-file", "future", "unknown-status", "malformed", "twice", "other-authority",
 		"no-licence", "bad-digest", "file-is-url", "unreadable-file", "missing", "final", "in-doubt", "older",
-		"by-person", "not-yet", "history-full", "unconfirmed", "odd-identifier", ProblemNotLoaded,
+		"by-person", "not-yet", "history-full", "unconfirmed", "no-interval", "odd-identifier", ProblemNotLoaded,
 	}
 )
 

@@ -94,6 +94,11 @@ var causes = map[string]Cause{
 		WhoAuthority,
 		"Read the connector's report.csv, and then repair the table or run `hutong issuer confirm`.",
 	},
+	"no-interval": {
+		"the authority has no heartbeat interval, so its connector may not send the row",
+		WhoListSigners,
+		"Set an interval with `hutong province anchor change --interval`, and then run `hutong province publish`.",
+	},
 }
 
 // ExplainCause words one of the Cause constants, or a problem of a row by its name in the

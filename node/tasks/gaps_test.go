@@ -12,7 +12,7 @@ import (
 
 // The node does not import the connector, so this test keeps their names in step.
 func TestEveryProblemOfTheConnectorIsAcceptedAndExplained(t *testing.T) {
-	for problem := rules.Problem(1); problem <= rules.ProblemUnconfirmed; problem++ {
+	for problem := rules.Problem(1); problem <= rules.ProblemNoInterval; problem++ {
 		name := problem.String()
 		summary := api.SourceSummary{Source: "main", Problems: map[string]int{name: 1}}
 		if err := summary.Check(); err != nil {

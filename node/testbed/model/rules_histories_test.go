@@ -383,6 +383,19 @@ var shrunkHistories = map[string]string{
 		row licence valid until-1h
 		wait 2h`,
 
+	"without an interval, the node still counts the marks of a hold that has ended": `
+		archive
+		row licence-pdf suspended
+		drop-interval
+		row licence valid`,
+
+	"the node still shows a hold after the interval is dropped": `
+		row licence valid
+		row permit valid
+		mass-change suspended
+		drop-interval
+		wait 1m`,
+
 	"an unreadable row does not end the mark unlisted": `
 		list licence permanent unlisted
 		row licence valid unreadable

@@ -320,7 +320,7 @@ func (n *offlineAuthority) syncFile(file source.File) string {
 	trusttest.Must(0, n.refreshTableCopy())
 	trusttest.Must(0, n.refreshConfirmedCode())
 	trusttest.Must(0, n.reconcile(n.t.Context(), nil))
-	for n.sender.HasBacklog() {
+	for n.sender.HasBacklog() && n.canVouch() {
 		trusttest.Must(n.sender.Listings(n.t.Context(), n.info, false))
 	}
 

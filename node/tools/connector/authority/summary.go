@@ -96,7 +96,7 @@ func (a *Authority) queueSummary(summary api.SourceSummary) {
 	// One authority is enough to tell the node about the strays.
 	prevStrays := a.shared.queuedStrays.Swap(int64(summary.Strays))
 	haveStraysChanged := prevStrays != int64(summary.Strays)
-	news := newsOf(&summary)
+	news := a.newsOf(&summary)
 	isDue := news != a.summary.queuedNews || time.Since(a.summary.queuedAt) >= summaryInterval
 	isWorthSending := isDue || haveStraysChanged
 	if a.shared.IsDryRun || !isWorthSending {
@@ -127,7 +127,18 @@ func (a *Authority) countLicences() (api.SourceSummary, error) {
 		}
 	}
 
-	if a.hold != nil {
+	switch {
+	case !a.canVouch(): // a confirmation alone would make no licence valid
+		for r := range v.Rows(state.TablePending) {
+			count(r, rules.ProblemNoInterval)
+		}
+
+		for key := range v.BacklogKeys(rules.RowKey{}) {
+			if r, _ := v.AwaitedListing(key, now); r != nil {
+				count(r, rules.ProblemNoInterval)
+			}
+		}
+	case a.hold != nil:
 		for r := range v.Rows(state.TablePending) {
 			count(r, rules.ProblemUnconfirmed)
 		}
@@ -174,6 +185,7 @@ func findGaps(summary *api.SourceSummary, anchors []list.Anchor) (gaps Gaps) {
 var newsSeed = maphash.MakeSeed()
 
 // newsOf returns a hash of what is worth sending at once. The number of licences of each type changes all day.
-func newsOf(s *api.SourceSummary) uint64 {
-	return maphash.String(newsSeed, fmt.Sprint(s.Problems, slices.Sorted(maps.Keys(s.Types)), s.Held))
+// Gaining or losing the heartbeat interval is news, because a node then looks for the summary under a different key.
+func (a *Authority) newsOf(s *api.SourceSummary) uint64 {
+	return maphash.String(newsSeed, fmt.Sprint(s.Problems, slices.Sorted(maps.Keys(s.Types)), s.Held, a.canVouch()))
 }

@@ -79,6 +79,27 @@ func TestSummaryCountsEachLicenceInForceOnce(t *testing.T) {
 	}
 }
 
+func TestSummaryCountsRowsThatWaitForInterval(t *testing.T) {
+	runInFakeTime(t, "a reinstatement and a new licence", func(t *testing.T) {
+		const rows = "abcd,valid"
+		n := newOffline(t)
+		n.syncRows(nil, "ab,valid c,suspended")
+
+		time.Sleep(time.Second)
+		n.info.Interval = 0
+		n.syncRows(nil, rows)
+		if got, want := n.summarize(), "no-interval:2 typed:2"; got != want {
+			t.Errorf("summary without an interval = %q, want %q", got, want)
+		}
+
+		n.info.Interval = 3600
+		n.syncRows(nil, rows)
+		if got, want := n.summarize(), "typed:4"; got != want {
+			t.Errorf("summary with an interval = %q, want %q", got, want)
+		}
+	})
+}
+
 func TestGapsNameUngrantedTypes(t *testing.T) {
 	summary := api.SourceSummary{Problems: map[string]int{"twice": 1}, Types: map[string]int{"A": 2, "B": 4, "": 8}}
 	anchors := []list.Anchor{

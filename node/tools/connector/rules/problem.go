@@ -38,6 +38,7 @@ const (
 	ProblemHistoryFull
 
 	ProblemUnconfirmed // the change is held
+	ProblemNoInterval  // the change waits for a heartbeat interval; only in summaries
 )
 
 var problemNames = [...]string{
@@ -66,6 +67,7 @@ var problemNames = [...]string{
 	ProblemNotYet:         "not-yet",
 	ProblemHistoryFull:    "history-full",
 	ProblemUnconfirmed:    "unconfirmed",
+	ProblemNoInterval:     "no-interval",
 }
 
 // String returns the code in the report.

@@ -94,11 +94,8 @@ func (s *Sender) Listings(ctx context.Context, authority *remote.Authority, give
 
 // newBacklogItem decides about a key of the backlog. The item has no event unless the row still needs its listing.
 func newBacklogItem(v *state.View, key rules.RowKey, now trust.Time) item {
-	// A row that is pending again is left to Sender.Pending, which sends its listing or defers it again.
-	if r := v.Reconciled(key); r != nil && v.Pending(key) == nil {
-		if d := v.Decide(r, now); v.OnlyLists(r, &d) {
-			return item{row: r, decision: d, isFromBacklog: true}
-		}
+	if r, d := v.AwaitedListing(key, now); r != nil {
+		return item{row: r, decision: d, isFromBacklog: true}
 	}
 
 	return item{row: &rules.Row{Key: key}, isFromBacklog: true}

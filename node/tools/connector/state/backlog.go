@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/hutong-project/hutong/node/tools/connector/rules"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // AddToBacklog records that the reconciled row with the key k may still need its listing.
@@ -44,4 +45,16 @@ func (v *View) BacklogKeys(first rules.RowKey) iter.Seq[rules.RowKey] {
 
 		v.recordError(it.Close())
 	}
+}
+
+// AwaitedListing returns the row of a key of TableBacklog and the decision that lists it, or nil if it needs no
+// listing now. A row that is pending again is left to the next round, which sends its listing or defers it again.
+func (v *View) AwaitedListing(key rules.RowKey, now trust.Time) (*rules.Row, rules.Decision) {
+	if r := v.Reconciled(key); r != nil && v.Pending(key) == nil {
+		if d := v.Decide(r, now); v.OnlyLists(r, &d) {
+			return r, d
+		}
+	}
+
+	return nil, rules.Decision{}
 }
