@@ -396,6 +396,16 @@ var shrunkHistories = map[string]string{
 		drop-interval
 		wait 1m`,
 
+	"a confirmed restore waits for the interval": `
+		row licence valid
+		row permit valid
+		drop-interval
+		mass-change suspended
+		repair from-backup
+		confirm
+		require-heartbeats
+		sync`,
+
 	"an unreadable row does not end the mark unlisted": `
 		list licence permanent unlisted
 		row licence valid unreadable

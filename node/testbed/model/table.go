@@ -17,7 +17,7 @@ type Row struct {
 	Effective      int64 // when an adverse status began, which may be long before ChangedAt; 0 if it does not say
 	IsLaterVersion bool  // the row is about a version above 1, whose first event has its real time
 	IsMarked       bool  // the connector has made the licence indeterminate during a mass change
-	IsConfirmed    bool  // a person has just confirmed a mass change
+	IsConfirmed    bool  // a person has confirmed a mass change that includes the row
 }
 
 // CheckFromTable returns an error if a connector must not append the event f, given the licence's
