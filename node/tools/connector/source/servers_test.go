@@ -234,8 +234,9 @@ func TestMySQLWithItsOwnCertificate(t *testing.T) {
 		}, source.ColumnHandle, want)
 	}
 
-	// These are the ciphers of MySQL 5.7.
-	db = startMariaDB(t, append(tlsOptions, "--tls-version=TLSv1.2", "--ssl-cipher=DHE-RSA-AES128-GCM-SHA256")...)
+	// Go has neither cipher. The first is that of MySQL 5.7, and the second lets the server start if OpenSSL lacks DHE.
+	const oldCiphers = "DHE-RSA-AES128-GCM-SHA256:AES256-SHA256"
+	db = startMariaDB(t, append(tlsOptions, "--tls-version=TLSv1.2", "--ssl-cipher="+oldCiphers)...)
 	address := db.Address + "?sslmode=verify-ca&sslrootcert=" + dir + "/ca.pem"
 	assertOutcome(t, source.DatabaseConfig{Address: address, Query: oneRowQuery}, source.ColumnStatus, "TLS handshake")
 }
