@@ -360,14 +360,24 @@ func testAbandonedRead(o *office) {
 	o.waitFor("the server has ended the statement", func() bool { return !isReaderBlocked() })
 }
 
-// testSignalledGroup signals the program and its reader together, as a terminal and systemd do.
+// isQuerySleeping reports whether a query of the office's table is in pg_sleep.
+func (o *office) isQuerySleeping() (isSleeping bool) {
+	const query = "SELECT count(*) > 0 FROM pg_stat_activity JOIN pg_locks USING (pid) " +
+		"WHERE wait_event = 'PgSleep' AND relation = $1::text::regclass"
+	must(0, o.db.DB.QueryRow(query, o.table).Scan(&isSleeping))
+	return isSleeping
+}
+
+// testSignalledGroup signals the program and its reader together, as a terminal and systemd do. The reader's
+// connections are slow, so that its input ends while it is still cancelling the statement because of the signal.
 func testSignalledGroup(o *office, program string) {
-	isSleeping := func() (isSleeping bool) {
-		const query = "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-		must(0, o.db.DB.QueryRow(query).Scan(&isSleeping))
-		return isSleeping
+	classes := o.TempDir()
+	compile := exec.Command("javac", "-Xlint:all", "-Werror", "-d", classes, "testdata/SlowSockets.java")
+	if output, err := compile.CombinedOutput(); err != nil {
+		o.Fatalf("javac: %v\n%s", err, output)
 	}
 
+	address := o.db.Address + "&socketFactory=SlowSockets"
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		if ossignal.Ignored(signal) { // as under nohup; the program would inherit that
 			continue
@@ -375,19 +385,19 @@ func testSignalledGroup(o *office, program string) {
 
 		cmd := exec.CommandContext(
 			o.Context(), program, "issuer", "sync", "--node", o.node.BaseURL(), "--state", o.cfg.StateDir,
-			"--jdbc", o.database.ClassPath,
+			"--jdbc", o.database.ClassPath+":"+classes,
 			o.writeQuery("SELECT id AS identifier, zt AS status FROM "+o.table+" WHERE pg_sleep(600) IS NULL"),
 		)
-		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+o.db.Address)
+		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.cfg.Token, "HUTONG_DATABASE="+address)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		must(0, cmd.Start())
-		o.waitFor("the query runs", isSleeping)
+		o.waitFor("the query runs", o.isQuerySleeping)
 		must(0, syscall.Kill(-cmd.Process.Pid, signal))
 		if err := cmd.Wait(); err != nil {
 			o.Errorf("after %v, the connector ends with %v, want exit code 0", signal, err)
 		}
 
-		o.waitFor("the server has ended the statement", func() bool { return !isSleeping() })
+		o.waitFor("the server has ended the statement", func() bool { return !o.isQuerySleeping() })
 	}
 }
 
@@ -403,12 +413,7 @@ func testOrphanedReader(o *office, program string) {
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
 
-	o.waitFor("the query runs", func() (isSleeping bool) {
-		const query = "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-		must(0, o.db.DB.QueryRow(query).Scan(&isSleeping))
-		return isSleeping
-	})
-
+	o.waitFor("the query runs", o.isQuerySleeping)
 	pids := o.findReaders()
 	if len(pids) != 1 {
 		o.Fatalf("readers = %v, want one", pids)

@@ -136,8 +136,13 @@ final class JdbcReader {
         }
     }
 
-    /** A server does not notice a closed socket while a statement waits for a lock, and would keep the session. */
-    private void cancelStatement() {
+    /**
+     * A server does not notice a closed socket while a statement waits for a lock, and would keep the session.
+     *
+     * <p>A signal and the end of the input can arrive together, and the process ends when either caller returns.
+     * PostgreSQL's driver returns at once from a second cancellation, so the second caller must wait for the first.
+     */
+    private synchronized void cancelStatement() {
         Statement statement = runningStatement;
         if (statement == null) {
             return;
