@@ -38,3 +38,35 @@ func TestDisagreeingProvincesNamesAPeerThatIsAhead(t *testing.T) {
 		assertAheadAfterClaiming(0)
 	})
 }
+
+// Only the response to a push reports a refusal. A leader may have missed the one that came with the
+// proof, because it is new or because an exchange delivered that head.
+func TestDisagreeingProvincesNamesAPeerThatAlreadyHasAProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, shanghai, zhejiang)
+		w.startAll()
+		advanceClock(time.Second)
+		forked := w.at[shanghai]
+		forked.reg.appendAndSignHead(smallLeafAt(0), smallLeafAt(1))
+		advanceClock(time.Second)
+		forked.reg.truncateLog(1)
+		forked.reg.appendAndSignHead(newLeafAt(1, payloadBytes(20)), smallLeafAt(2))
+		advanceClock(time.Minute)
+		if w.at[zhejiang].stateOf(shanghai).Equivocation == nil {
+			t.Fatal("Equivocation = nil, want a proof")
+		}
+
+		forked.node.pusher.resetTargets() // as after an election
+		servedBefore := forked.reg.servedLeafCount
+		forked.reg.appendAndSignHead(smallLeafAt(3))
+		advanceClock(time.Minute)
+
+		if refusedBy, _ := forked.node.DisagreeingProvinces(); !slices.Equal(refusedBy, []trust.Province{zhejiang}) {
+			t.Errorf("DisagreeingProvinces() = refused by %v, want %s", refusedBy, zhejiang)
+		}
+
+		if got := forked.reg.servedLeafCount - servedBefore; got != 0 {
+			t.Errorf("%d leaves were fetched after the proof, want none", got)
+		}
+	})
+}

@@ -241,7 +241,8 @@ func (r *headReceiver) precheck(cand *headCandidate) (res headResult, isFinal bo
 // checkHead verifies cand's signature under the national list in force, and compares its epoch,
 // sequence and times with the stored head. An older head is not an error, because relays deliver
 // heads in any order. A head that contradicts the stored head counts as new, so that the registry
-// receives it and stores the pair as proof of equivocation.
+// receives it and stores the pair as proof of equivocation. After a proof, every other head of the
+// epoch is refused, which is how its province learns of the proof.
 func (r *headReceiver) checkHead(cand *headCandidate) (isNew bool, err error) {
 	province := cand.head.Province
 	entry, state := lookupProvince(r.registry, province)
@@ -273,11 +274,12 @@ func (r *headReceiver) checkHead(cand *headCandidate) (isNew bool, err error) {
 	}
 
 	if storedHead != nil && storedHead.Epoch == cand.head.Epoch && cand.head.Epoch == entry.Epoch {
-		if reason, contradicts := head.Contradicts(storedHead, cand.head); contradicts {
-			if state.Equivocation != nil {
-				return false, trust.Refuse(trust.Equivocation, "%s", reason)
-			}
+		if state.Equivocation != nil {
+			return false, trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s",
+				province, entry.Epoch, state.Equivocation.Reason)
+		}
 
+		if _, contradicts := head.Contradicts(storedHead, cand.head); contradicts {
 			cand.isEvidence = true // the second half of a proof
 			return true, nil
 		}
