@@ -61,6 +61,15 @@ var frozenReleases = []frozenRelease{
 		},
 		heldState: "store-state/1131000070000001XE",
 	},
+	{
+		version: "1.4.0",
+		results: map[string]string{
+			"single": "valid invalid indeterminate indeterminate indeterminate invalid",
+			"first":  "valid invalid indeterminate indeterminate indeterminate valid",
+			"second": "valid invalid valid valid valid valid",
+		},
+		heldState: "store-state/1131000070000001XE",
+	},
 }
 
 // TestFrozenData checks that whatever a release has stored opens whole. The clock is that of the
