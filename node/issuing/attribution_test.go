@@ -20,6 +20,7 @@ import (
 // Two authorities list the same certificate. Either may change the status of a file sealed with it,
 // until one of them affirms the file.
 func TestWhoseFileUnderASharedCertificate(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	platform := ofdtest.Identity{Key: w.SigningIssuer.Key}
 	platform.Certificate = w.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())

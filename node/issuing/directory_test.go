@@ -18,6 +18,7 @@ import (
 // TestTrustListWithoutDownload covers the routes from which commands, connectors and pages learn
 // what they need of a trust list.
 func TestTrustListWithoutDownload(t *testing.T) {
+	t.Parallel()
 	const brokenCount = api.MaxAnchorsPerSearch + 1
 
 	w := newIsolatedWorld(t)

@@ -33,6 +33,7 @@ type draftFixture struct {
 // events. A range is one signed revision of a file, counted from 1. want lists each drafted event
 // by its status, its kind and how it names its target.
 func TestDrafts(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.newServerWithKeys(w.key1)
@@ -151,6 +152,7 @@ func TestDrafts(t *testing.T) {
 // The page sends the drafts of a folder as one batch, in the order of the files' names. Whatever that
 // order is, only the highest version of a licence ends up valid.
 func TestDraftsOfVersionsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.newServerWithKeys(w.key1)

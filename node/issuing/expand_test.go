@@ -22,6 +22,7 @@ import (
 // An event about a licence version or a linked file implies additional events, such as superseding
 // the earlier versions. The subtests share one log and run in order.
 func TestImpliedEvents(t *testing.T) {
+	t.Parallel()
 	const (
 		kind             = "11100000000013338W011"
 		noIdempotencyKey = ""
@@ -320,6 +321,7 @@ func TestImpliedEvents(t *testing.T) {
 
 // A file is revoked under the old subject key, and its subject in use is under the new key.
 func TestFileStatusUnderTwoKeys(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	w.publishSubjectKeys(w.key2, w.key1)

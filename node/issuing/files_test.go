@@ -30,6 +30,7 @@ func permanentAffirmation(file trust.Digest, identifier string) api.Event {
 // authority's find none. Requests without a token or the earlier key, and malformed events, are
 // refused.
 func TestStatusOfAFile(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	file := trust.Digest{7}
 	newPost := func(path, token string, body any) apitest.Request {

@@ -33,6 +33,7 @@ func (a *countingAudit) Warnings() []string { return nil }
 // An authority that promises heartbeats is overdue until the node accepts one. A heartbeat needs
 // that authority's token, and also its signature unless the operator signs for it.
 func TestHeartbeats(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	audit := new(countingAudit)
 	err := w.PublishList(t.Context(), func(l *list.List) {
@@ -148,6 +149,7 @@ func TestHeartbeats(t *testing.T) {
 
 // Both authorities of the province promise heartbeats and send none, so both are overdue.
 func TestLookupForOneAuthorityOmitsOtherOverdueAuthorities(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	err := w.PublishList(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {

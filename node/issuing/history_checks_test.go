@@ -52,7 +52,8 @@ func newEventPusher(w *apitest.World, server *apitest.TestServer) func(string, .
 }
 
 func TestRepeatedListingsLeaveRoomForASuspension(t *testing.T) {
-	w := apitest.SharedWorld(t)
+	t.Parallel()
+	w := newIsolatedWorld(t).World
 	push := newEventPusher(w, w.NewServer(t))
 	_, handle := w.OperatedIssuer.Issue()
 	event := newValidEvents(handle, 1)[0]
@@ -74,7 +75,8 @@ func TestRepeatedListingsLeaveRoomForASuspension(t *testing.T) {
 // A credential may have MaxHistory events. One more is refused, unless it is a final status such as
 // a revocation.
 func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
-	w := apitest.SharedWorld(t)
+	t.Parallel()
+	w := newIsolatedWorld(t).World
 	server := w.NewServer(t)
 	text, handle := w.OperatedIssuer.Issue()
 	_, other := w.OperatedIssuer.Issue()
@@ -107,7 +109,8 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 // A valid event with an expiry date is logged. A correction of it is refused without an expiry
 // date, and accepted with one.
 func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
-	w := apitest.SharedWorld(t)
+	t.Parallel()
+	w := newIsolatedWorld(t).World
 	server := w.NewServer(t)
 	_, handle := w.OperatedIssuer.Issue()
 	push := func(key string, e api.Event, want int, answer any) {

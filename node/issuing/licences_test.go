@@ -15,6 +15,7 @@ import (
 // An authority suspends a licence before the subject key is rotated. Its lookup finds the event under the
 // earlier key, and another authority's finds none. An invalid name does not fail the other lookups.
 func TestLookupLicences(t *testing.T) {
+	t.Parallel()
 	const path = "/v1/authority/licences"
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)

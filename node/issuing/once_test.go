@@ -17,7 +17,8 @@ import (
 // TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are
 // rejected, and that a rejected request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
-	w := apitest.SharedWorld(t)
+	t.Parallel()
+	w := newIsolatedWorld(t).World
 	server := w.NewServer(t)
 	requestWithKeys := func(keys []string, body string) apitest.Request {
 		return apitest.Request{

@@ -58,6 +58,7 @@ func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (ma
 // append before it takes effect, and the second one afterwards. The proposal can no longer be
 // rejected, and a third approval succeeds with the event logged exactly once.
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	liToken := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
@@ -165,6 +166,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 // An officer who looks a credential up learns of the open proposals about it, whichever of their
 // lines name it.
 func TestProposalsAboutSubjects(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	token := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))

@@ -65,6 +65,7 @@ func assertRemarkRefused(t *testing.T, resp *httptest.ResponseRecorder) {
 }
 
 func TestJSONEventsLosePersonalRemarks(t *testing.T) {
+	t.Parallel()
 	w := newRemarkWorld(t)
 	events := []api.Event{
 		api.EventFromLog(new(revocationWithRemarks(1, "违法", "sync:missing"))),
@@ -99,6 +100,7 @@ func TestJSONEventsLosePersonalRemarks(t *testing.T) {
 
 // An earlier release has appended the request with its remark.
 func TestRepeatedRequestWithPublishedRemark(t *testing.T) {
+	t.Parallel()
 	w := newRemarkWorld(t)
 	event := revocationWithRemarks(1, personalRemark, "")
 	events := []statuslog.Event{event}
@@ -117,6 +119,7 @@ func TestRepeatedRequestWithPublishedRemark(t *testing.T) {
 
 // A connector of 1.3.0 repeats its table's status word in each event.
 func TestSignedBatchWithAStatusWord(t *testing.T) {
+	t.Parallel()
 	for code, want := range map[string]int{
 		"sync:吊销":            http.StatusOK,
 		"sync@drugs:revoked": http.StatusOK,
@@ -140,6 +143,7 @@ func TestSignedBatchWithAStatusWord(t *testing.T) {
 }
 
 func TestSignedBatchWithPersonalRemark(t *testing.T) {
+	t.Parallel()
 	w := newRemarkWorld(t)
 	event := revocationWithRemarks(1, personalRemark, "")
 	event.Effective = trust.TimeOf(time.Now()) - 60
@@ -163,6 +167,7 @@ func TestSignedBatchWithPersonalRemark(t *testing.T) {
 }
 
 func TestPreviewsAndProposalsWithFreeText(t *testing.T) {
+	t.Parallel()
 	w := newRemarkWorld(t)
 	event := revocationWithRemarks(1, personalRemark, "")
 

@@ -33,7 +33,7 @@ func (h fakeKeyStore) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 }
 
 // An isolatedWorld is a province for a single test, with two subject keys that the test can
-// publish.
+// publish. Publishing waits for a head in real time, so tests that use one run in parallel.
 type isolatedWorld struct {
 	*apitest.World
 	t    *testing.T
@@ -127,6 +127,7 @@ func (w *isolatedWorld) eventRequest(id, status string) apitest.Request {
 // TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject
 // keys.
 func TestStatusByIdentifierIsRefused(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key2, w.key1)
 	server := w.newServerWithKeys(w.key2)
@@ -230,6 +231,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 
 // An authority can download its province's subject keys, in the order of the trust list.
 func TestSubjectKeysForAuthorities(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key2, w.key1)
 	server := w.newServerWithKeys(w.key1, w.key2)

@@ -17,6 +17,7 @@ import (
 // Drafts and histories can be requested with the digests of a file's signed ranges instead of the
 // file.
 func TestRequestsWithoutTheFile(t *testing.T) {
+	t.Parallel()
 	w := newIsolatedWorld(t)
 	w.publishSubjectKeys(w.key1)
 	server := w.newServerWithKeys(w.key1)
