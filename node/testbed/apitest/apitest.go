@@ -24,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A World is one province with a server in front of its registry. Tests share it and run one after
@@ -46,7 +47,7 @@ var (
 
 // Main runs the tests, and closes the World if they have opened it.
 func Main(m *testing.M) {
-	code := m.Run()
+	code := tier.Run(m)
 	if sharedWorld != nil {
 		if err := sharedWorld.Close(); err != nil {
 			_, _ = os.Stderr.WriteString("closing the sample province: " + err.Error() + "\n")

@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
@@ -109,9 +110,8 @@ var operations = []operation{
 }
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400)
 	trackSyncs()
-	os.Exit(m.Run())
+	tier.Run(m)
 }
 
 // useOneFixedSeed makes each rapid.Check of t run one history, with a fixed seed.

@@ -1,0 +1,9 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+func TestMain(m *testing.M) { tier.Run(m) }
