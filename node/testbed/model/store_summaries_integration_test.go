@@ -3,6 +3,7 @@
 package model_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -26,6 +27,31 @@ func TestStoreSendsSummariesOnlyWithNews(t *testing.T) {
 			if got := w.countDuring(step.duration, countSummaries); got != step.want {
 				t.Errorf("summaries after %s = %d, want %d", step.name, got, step.want)
 			}
+		}
+	})
+}
+
+func TestStoreHungSummaryHoldsNothingBack(t *testing.T) {
+	inStore(t, func(w *storeWorld) {
+		w.hangsOnSummaries = true
+		w.startAndLoad()
+		w.setStatus("revoked", 7, 0)
+		w.sleep(3 * time.Second)
+		w.assertResult("invalid", 7, 0)
+
+		w.sleep(2 * storeInterval)
+		for authority := range storeAuthorityCount {
+			w.assertResult("valid", authority, 1)
+		}
+
+		if got := strings.Count(w.logText(), "cannot report"); got != 1 {
+			t.Errorf("the log has %d warnings about summaries, want 1:\n%s", got, w.logText())
+		}
+
+		w.change(func() { w.hangsOnSummaries = false })
+		got := w.countDuring(storeInterval, func() int { return w.requestCounts[summariesPath] })
+		if got < storeAuthorityCount {
+			t.Errorf("summaries after the recovery = %d, want one for each authority", got)
 		}
 	})
 }

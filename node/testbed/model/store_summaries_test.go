@@ -2,7 +2,6 @@ package model_test
 
 import (
 	"maps"
-	"strings"
 	"testing"
 	"time"
 
@@ -37,31 +36,6 @@ func TestStoreCountsWhatIsTurnedAway(t *testing.T) {
 		want := map[string]int{"by-person": 1, "final": 1, "unknown-status": 1}
 		if !maps.Equal(gaps.Problems, want) || gaps.InForce-gaps.TurnedAway != passing {
 			t.Errorf("gaps = %+v while %d licences pass, want the problems %v", gaps, passing, want)
-		}
-	})
-}
-
-func TestStoreHungSummaryHoldsNothingBack(t *testing.T) {
-	inStore(t, func(w *storeWorld) {
-		w.hangsOnSummaries = true
-		w.startAndLoad()
-		w.setStatus("revoked", 7, 0)
-		w.sleep(3 * time.Second)
-		w.assertResult("invalid", 7, 0)
-
-		w.sleep(2 * storeInterval)
-		for authority := range storeAuthorityCount {
-			w.assertResult("valid", authority, 1)
-		}
-
-		if got := strings.Count(w.logText(), "cannot report"); got != 1 {
-			t.Errorf("the log has %d warnings about summaries, want 1:\n%s", got, w.logText())
-		}
-
-		w.change(func() { w.hangsOnSummaries = false })
-		got := w.countDuring(storeInterval, func() int { return w.requestCounts[summariesPath] })
-		if got < storeAuthorityCount {
-			t.Errorf("summaries after the recovery = %d, want one for each authority", got)
 		}
 	})
 }
