@@ -28,6 +28,7 @@ func TestPeerBudget(t *testing.T) {
 				_ = s.CloseWrite()
 			})
 
+			synctest.Wait() // or else the next request may hit the limit on open streams
 			return len(got) > 0
 		}
 
@@ -39,13 +40,12 @@ func TestPeerBudget(t *testing.T) {
 			}
 		}
 
-		// Exchanges use some of the budget, and a few requests hit the limit on open streams.
-		if excess := answered - burst; excess > 0 || excess < -300 {
-			t.Errorf("answered %d requests at once, want about %v", answered, burst)
+		if answered != burst {
+			t.Errorf("answered %d requests at once, want %d", answered, burst)
 		}
 
-		if got := w.at[shanghai].counterValue("rejected_total", "reason=over-budget"); got < 100 {
-			t.Errorf("rejected over budget = %d, want at least 100", got)
+		if got := w.at[shanghai].counterValue("rejected_total", "reason=over-budget"); got != 100 {
+			t.Errorf("rejected over budget = %d, want 100", got)
 		}
 
 		w.at[zhejiang].reg.appendAndSignHead(smallLeafAt(0))
