@@ -9,8 +9,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
-	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -23,18 +21,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	ctx := t.Context()
 	r := f.openMirror()
 	f.assertNoError(r.AcceptUpdate(ctx, f.updateRevokingHandles("lost", "lost too")))
-	f.province.ResetLog()
-	f.changeNationalEntry(func(e *national.Province) {
-		e.Epoch = 2
-		e.LogState = &national.LogState{Root: f.province.Tree.Root()}
-	})
-
-	f.province.NextList(func(l *list.List) {
-		l.Epoch = 2
-		l.Number = 1
-		l.Previous = trust.Digest{}
-	})
-
+	f.startEmptyEpoch()
 	f.assertNoError(r.AcceptNationalLists(ctx, f.RawNationalLists()))
 	f.assertNoError(r.AcceptUpdate(ctx, f.updateWithEmptyLog()))
 

@@ -31,15 +31,8 @@ func newRevocationEntry(handle string) statuslog.Entry {
 	}
 }
 
-// A mirror that starts after a new epoch imports the truncated events, and then gives the same
-// statuses as one that saw them. An honest report replaces an invented one.
-func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
-	f := newMirrorFixture(t)
-	ctx := t.Context()
-	witness := f.openMirror()
-	f.assertNoError(witness.AcceptUpdate(ctx, f.updateRevokingHandles("again", "lost")))
-
-	// Epoch 2 starts with an empty log, and repeats only one of the two revocations.
+// startEmptyEpoch moves the province to epoch 2, with an empty log and a first trust list.
+func (f *mirrorFixture) startEmptyEpoch() {
 	f.province.ResetLog()
 	f.changeNationalEntry(func(e *national.Province) {
 		e.Epoch = 2
@@ -51,7 +44,18 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
+}
 
+// A mirror that starts after a new epoch imports the truncated events, and then gives the same
+// statuses as one that saw them. An honest report replaces an invented one.
+func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
+	f := newMirrorFixture(t)
+	ctx := t.Context()
+	witness := f.openMirror()
+	f.assertNoError(witness.AcceptUpdate(ctx, f.updateRevokingHandles("again", "lost")))
+
+	// Epoch 2 starts with an empty log, and repeats only one of the two revocations.
+	f.startEmptyEpoch()
 	next := f.updateRevokingHandles("again")
 	f.assertNoError(witness.AcceptNationalLists(ctx, f.RawNationalLists()))
 	f.assertNoError(witness.AcceptUpdate(ctx, next))
